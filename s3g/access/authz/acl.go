@@ -76,7 +76,7 @@ func (q *Question) byGrant(n need) Decision {
 		if q.OwnAccessKeys && !q.actsForAccount() {
 			return allow("users may manage their own access keys")
 		}
-		if q.actsForAccount() || q.ARN != "" {
+		if q.actsForAccount() || q.ARN != "" { // nobody owns a resource outside S3
 			return deny("no policy allows it")
 		}
 		if q.ownsBucket() {
@@ -84,7 +84,10 @@ func (q *Question) byGrant(n need) Decision {
 		}
 		return deny("not the owner of the bucket, and no policy allows it")
 	case needInitiator:
-		if q.ownsBucket() || (q.Caller != "" && !q.actsForAccount() && q.Object != nil && q.Object.Owner == q.Caller) {
+		canOwn := q.Caller != "" && !q.actsForAccount()
+		matchesOwner := q.Object != nil && q.Object.Owner == q.Caller
+		beganUpload := canOwn && matchesOwner
+		if q.ownsBucket() || beganUpload {
 			return allow("the caller began the upload or owns the bucket")
 		}
 		return deny("neither the initiator of the upload nor the owner of the bucket")
@@ -94,14 +97,25 @@ func (q *Question) byGrant(n need) Decision {
 		}
 		return deny("not the owner of the object, and no policy allows it")
 	}
-	what, owner, owns := "bucket", q.Bucket.Owner, q.ownsBucket()
+	return q.byOwnerOrACL(n)
+}
+
+// byOwnerOrACL decides on a need that the ACL of the bucket or of the object can grant.
+func (q *Question) byOwnerOrACL(n need) Decision {
+	what := "bucket"
+	owner := q.Bucket.Owner
+	owns := q.ownsBucket()
 	grants := q.Bucket.Grants
 	if n.ofObject() {
-		what, owner, owns, grants = "object", q.objectOwner(), q.ownsObject(), q.Object.Grants
+		what = "object"
+		owner = q.objectOwner()
+		owns = q.ownsObject()
+		grants = q.Object.Grants
 	}
 	if owns && q.ownersOwn(n) {
 		return allow("the caller owns the %s", what)
 	}
+	// Without an ACL in effect, the resource is private.
 	if grants == nil || q.Bucket.Ownership == BucketOwnerEnforced {
 		grants = []Grant{{ID: identity.CanonicalID(owner), Permission: FullControl}}
 	}
@@ -118,6 +132,7 @@ func (q *Question) ownersOwn(n need) bool {
 	return q.Action == "s3:DeleteObject"
 }
 
+// byACL decides whether one of the grants gives the caller the permission. what is "bucket" or "object".
 func (q *Question) byACL(grants []Grant, permission, what string) Decision {
 	ignored := false
 	for i := range grants {

@@ -132,7 +132,8 @@ func NeedsUpload(action string) bool { return needs[action] == needInitiator }
 
 // NeedsObject reports whether Decide needs the object: its owner, ACL and tags.
 func NeedsObject(action string) bool {
-	return needs[action].ofObject() || action == "s3:GetObjectRetention" || action == "s3:GetObjectLegalHold"
+	readsLock := action == "s3:GetObjectRetention" || action == "s3:GetObjectLegalHold"
+	return needs[action].ofObject() || readsLock
 }
 
 // Action reports whether policies can name the action.

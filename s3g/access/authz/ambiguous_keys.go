@@ -29,10 +29,12 @@ func (k ambiguousKey) isTag() bool { return stem(k.name) != k.name }
 
 func (k ambiguousKey) isGroups() bool { return k.name == "jwt:groups" || k.name == "aws:groups" }
 
-// findAmbiguousKeys sets ambiguousKeys.
+// findAmbiguousKeys collects the condition keys and variables of the statement that can have several readings.
 func (s *statement) findAmbiguousKeys() {
 	add := func(k ambiguousKey) {
-		ambiguous := IsClaimKey(k.name) || k.isGroups() || (k.isVariable && k.isTag())
+		fromProvider := IsClaimKey(k.name) || k.isGroups()
+		tagInVariable := k.isVariable && k.isTag()
+		ambiguous := fromProvider || tagInVariable
 		if ambiguous && !slices.Contains(s.ambiguousKeys, k) {
 			s.ambiguousKeys = append(s.ambiguousKeys, k)
 		}
@@ -56,13 +58,15 @@ func (k ambiguousKey) readings(q *Question) [][]string {
 	}
 	keys := q.ConditionKeys
 	switch values := keys.Values(k.name); {
-	case k.isTag() && len(values) > 1:
+	case k.isTag() && len(values) > 1: // tags such as "team" and "Team": each value is a reading
 		return slices.Collect(slices.Chunk(values, 1))
 	case k.isTag(), len(values) != 1:
 		return nil
 	case k.isVariable && !namesOneFolder(values[0]), slices.Contains(keys.Values(UnverifiedClaims), k.name):
+		// The claim may be another person's, or reach into their folder, so it is also read as absent.
 		return [][]string{values, nil}
 	case k.isGroups() && len(keys.Values(GroupsInText)) > 0:
+		// "a,b" is either one group, or also the groups a and b.
 		return [][]string{values, slices.Concat(values, keys.Values(GroupsInText))}
 	}
 	return nil
@@ -72,14 +76,19 @@ func namesOneFolder(value string) bool { return value != "" && !strings.Contains
 
 // matchesReadings reports whether an Allow matches with each reading of ambiguousKeys[n], or a Deny with one.
 func (s *statement) matchesReadings(q *Question, n int, readings [][]string) bool {
+	// The copy of the question gets one reading at a time. The copy of the statement recurses into the later keys.
 	one := *q
 	rest := *s
 	one.Budget = q.budget()
 	rest.ambiguousKeys = s.ambiguousKeys[n+1:]
 	for _, values := range readings {
 		one.ConditionKeys = changedKeys{q.ConditionKeys, s.ambiguousKeys[n].name, values}
-		if ok, _ := rest.matches(&one); ok != s.allow {
-			return ok
+		matches, _ := rest.matches(&one)
+		if s.allow && !matches {
+			return false
+		}
+		if !s.allow && matches {
+			return true
 		}
 	}
 	return s.allow

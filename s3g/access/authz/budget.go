@@ -17,7 +17,7 @@ const (
 
 func (b *Budget) usedUp() bool { return b.spent > stepsPerRequest }
 
-// spend reports whether the budget has room for more steps.
+// spend charges the steps, and reports whether they were within the budget.
 func (b *Budget) spend(steps int) bool {
 	b.spent += int64(steps)
 	return !b.usedUp()
@@ -34,8 +34,8 @@ func (q *Question) budget() *Budget {
 // within returns the result of decide, or a denial if statements were skipped because the budget is used up.
 func (q *Question) within(decide func() Decision) Decision {
 	b := q.budget()
-	if b.spend(0) {
-		b.spend(-stepsPerDecision)
+	if !b.usedUp() {
+		b.spent -= stepsPerDecision // each decision adds to the budget, so that requests for many keys have more
 		if d := decide(); !b.usedUp() {
 			return d
 		}
@@ -50,6 +50,7 @@ func searchSteps(p, s string) int {
 	case strings.Count(p, star) < 2:
 		return 0
 	case strings.Contains(p, question):
+		// For each character, cutThrough works on a bit set that grows with the pattern.
 		return (stepsPerValue + len(p) + len(s)) * (stepsPerMark + len(p)/stepsPerMark)
 	}
 	return stepsPerValue + len(p) + len(s)

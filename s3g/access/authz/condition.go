@@ -102,6 +102,7 @@ func parseConditions(n *node, l language, variables bool) ([]condition, error) {
 	return all, nil
 }
 
+// parseOperator parses a name such as "ForAllValues:StringNotLikeIfExists" into a condition without key and values.
 func parseOperator(name string) (c condition, ok bool) {
 	if rest, found := strings.CutPrefix(name, "ForAllValues:"); found {
 		name = rest
@@ -116,12 +117,19 @@ func parseOperator(name string) (c condition, ok bool) {
 		c.negated = true
 	}
 	c.op, ok = operators[name]
-	return c, ok && !(c.op.null && (c.ifExists || c.forAll || c.forAny))
+	quantified := c.forAll || c.forAny
+	hasModifier := quantified || c.ifExists
+	if c.op.null && hasModifier { // Null only asks whether the key exists
+		return c, false
+	}
+	return c, ok
 }
 
+// read sets the key and the values of c from a field such as "s3:prefix": ["a/", "b/"].
 func (c *condition) read(kv *field, l language, variables bool) error {
 	c.key = strings.ToLower(kv.name)
-	if !knownKey(c.key) && !(l.iam && strings.Contains(c.key, ":")) {
+	ofAnyService := l.iam && strings.Contains(c.key, ":") // policies of IAM are not limited to the keys of S3
+	if !knownKey(c.key) && !ofAnyService {
 		return malformed("Policy has an invalid condition key")
 	}
 	values, ok := kv.value.scalars()
@@ -130,7 +138,8 @@ func (c *condition) read(kv *field, l language, variables bool) error {
 	}
 	for _, v := range values {
 		p := newPattern(v, c.op.wild, variables)
-		if c.op.check != nil && len(p.vars) == 0 && !c.op.check(v) {
+		checkable := c.op.check != nil && len(p.vars) == 0 // variables get their values only in a request
+		if checkable && !c.op.check(v) {
 			return malformed("Invalid value %q for the condition key %s", v, kv.name)
 		}
 		c.values = append(c.values, p)
@@ -154,6 +163,7 @@ func (c *condition) holds(q *Question, allow bool) bool {
 // applies then, and every such Deny does.
 const UnknownAddress = "unknown"
 
+// holdsFor reports whether the condition is met if its key has these values. allow is the effect of the statement.
 func (c *condition) holdsFor(values []string, q *Question, allow bool) bool {
 	if len(values) == 0 && c.neverAbsent {
 		values = []string{""}
@@ -162,20 +172,38 @@ func (c *condition) holdsFor(values []string, q *Question, allow bool) bool {
 	case c.key == "aws:sourceip" && slices.Contains(values, UnknownAddress):
 		return !allow
 	case len(values) > 1 && stem(c.key) != c.key: // several tags have this name: an Allow needs all, and a Deny one
-		decides := func(v string) bool { return c.holdsFor([]string{v}, q, allow) != allow }
-		return slices.ContainsFunc(values, decides) != allow
+		holds := func(v string) bool { return c.holdsFor([]string{v}, q, allow) }
+		if allow {
+			return trueForAll(values, holds)
+		}
+		return slices.ContainsFunc(values, holds)
 	case c.op.null:
 		return c.null(len(values) == 0)
 	case len(values) == 0 && c.forAny:
 		return c.ifExists
 	case len(values) == 0:
-		return c.forAll || c.ifExists || c.negated
-	case c.forAll, c.negated && !c.forAny:
-		return !slices.ContainsFunc(values, func(v string) bool { return !c.accepts(v, q, allow) })
+		return c.toleratesAbsence()
 	}
-	return slices.ContainsFunc(values, func(v string) bool { return c.accepts(v, q, allow) })
+	accepted := func(v string) bool { return c.accepts(v, q, allow) }
+	noneMayMatch := c.negated && !c.forAny // such as a plain StringNotEquals
+	if c.forAll || noneMayMatch {
+		return trueForAll(values, accepted)
+	}
+	return slices.ContainsFunc(values, accepted)
 }
 
+// trueForAll reports whether no value fails the test.
+func trueForAll(values []string, test func(string) bool) bool {
+	return !slices.ContainsFunc(values, func(v string) bool { return !test(v) })
+}
+
+// toleratesAbsence reports whether the operator has a modifier with which a request without the key can meet it.
+func (c *condition) toleratesAbsence() bool { return c.forAll || c.ifExists || c.negated }
+
+// requiresMatch reports whether only a request whose value matches one in the policy can meet the condition.
+func (c *condition) requiresMatch() bool { return !c.toleratesAbsence() && !c.op.null }
+
+// null evaluates the operator Null, whose value "true" means that the key must be absent.
 func (c *condition) null(absent bool) bool {
 	return slices.ContainsFunc(c.values, func(p pattern) bool {
 		v, ok := p.expanded(nil)
@@ -195,19 +223,25 @@ func (c *condition) accepts(v string, q *Question, allow bool) bool {
 		}
 		unknown = unknown || !ok
 	}
-	return c.negated && !(allow && unknown)
+	if allow && unknown {
+		return false
+	}
+	return c.negated
 }
 
 func isBool(v string) bool { return strings.EqualFold(v, "true") || strings.EqualFold(v, "false") }
 
-// compared returns the operator that compares parsed values.
+// compared returns the operator that compares parsed values. is says which results of compare meet the condition.
 func compared[T any](parse func(string) (T, bool), compare func(request, policy T) int, is func(c int) bool) operator {
 	return operator{
 		check: func(v string) bool { _, ok := parse(v); return ok },
 		test: func(policy, request string) bool {
-			p, ok1 := parse(policy)
-			r, ok2 := parse(request)
-			return ok1 && ok2 && is(compare(r, p))
+			inPolicy, policyOK := parse(policy)
+			inRequest, requestOK := parse(request)
+			if !policyOK || !requestOK {
+				return false
+			}
+			return is(compare(inRequest, inPolicy))
 		},
 	}
 }
@@ -256,16 +290,34 @@ func network(v string) (netip.Prefix, bool) {
 func inNetwork(policy, request string) bool {
 	p, ok := network(policy)
 	a, err := netip.ParseAddr(request)
-	return ok && err == nil && p.Contains(a.Unmap().WithZone(""))
+	if !ok || err != nil {
+		return false
+	}
+	return p.Contains(a.Unmap().WithZone(""))
+}
+
+// arnFields is the number of fields in arn:PARTITION:SERVICE:REGION:ACCOUNT:RESOURCE. The last may contain colons.
+const arnFields = 6
+
+// parsedARN holds the fields of an ARN.
+type parsedARN struct{ partition, service, region, account, resource string }
+
+// parseARN splits an ARN into its fields, and reports whether text is one.
+func parseARN(text string) (parsedARN, bool) {
+	parts := strings.SplitN(text, ":", arnFields)
+	if len(parts) != arnFields || parts[0] != "arn" {
+		return parsedARN{}, false
+	}
+	return parsedARN{parts[1], parts[2], parts[3], parts[4], parts[5]}, true
 }
 
 // matchARN compares the six parts of two ARNs separately: a * matches no colon before the last
 // part.
-func matchARN(p, v string) bool {
-	ps := strings.SplitN(p, ":", 6)
-	vs := strings.SplitN(v, ":", 6)
-	if len(ps) != 6 || len(vs) != 6 {
-		return len(ps) == 1 && p == star
+func matchARN(policy, request string) bool {
+	patterns := strings.SplitN(policy, ":", arnFields)
+	fields := strings.SplitN(request, ":", arnFields)
+	if len(patterns) != arnFields || len(fields) != arnFields {
+		return policy == star // a lone * matches anything
 	}
-	return slices.EqualFunc(ps, vs, match)
+	return slices.EqualFunc(patterns, fields, match)
 }

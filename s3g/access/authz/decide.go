@@ -58,7 +58,7 @@ type Question struct {
 	EveryKey bool
 	// OwnAccessKeys reports whether the action concerns only the caller and its access keys.
 	OwnAccessKeys bool
-	// Past is set if the action reads the bucket as it was at an earlier moment.
+	// Past is set if the action reads the bucket as it was at an earlier point in time.
 	Past          *Past
 	ConditionKeys ConditionKeys
 	Budget        *Budget // of the request; nil: the question has its own
@@ -110,10 +110,10 @@ func (q *Question) Decide() Decision {
 		return q.decidePast()
 	}
 	if q.Action == ReadHistory || q.Action == Undo {
-		q.Bucket.Policy = nil
+		q.Bucket.Policy = nil // otherwise everyone who may write a bucket policy could take these rights
 	}
 	d := q.within(q.decide)
-	if !d.Allowed && q.OrAlias != "" {
+	if !d.Allowed && q.OrAlias != "" { // MinIO accepts either of two actions
 		other := *q
 		other.Alias = q.OrAlias
 		if second := other.within(other.decide); second.Allowed {
@@ -123,22 +123,25 @@ func (q *Question) Decide() Decision {
 	return d
 }
 
+// decide applies the rules of Decide to one action on the present state of a bucket.
 func (q *Question) decide() Decision {
 	if by, s := q.Principal.denial(q); s != nil {
 		return deny("%s of policy %s denies it", s.name(), by)
 	}
-	if ofPolicy(q.Action) && (q.isRoot() || q.ownsBucket()) {
+	rootOrOwner := q.isRoot() || q.ownsBucket()
+	if rootOrOwner && ofPolicy(q.Action) {
 		return q.Principal.limit(q, notNamed, allow("the bucket's owner may always manage its policy"))
 	}
+	setsFirstACL := q.Action == "s3:PutObjectAcl" && q.writesObject()
 	s, how := q.Bucket.Policy.find(q)
 	switch {
 	case s != nil && !s.allow:
 		return deny("policy %s denies it", s.name())
-	case q.Action == "s3:PutObjectAcl" && q.Object != nil && q.Object.New && !q.Shares:
+	case setsFirstACL && !q.Shares:
 		return allow("the ACL of the new object shares nothing")
 	case q.isRoot():
 		return q.Principal.limit(q, notNamed, allow("the root credentials"))
-	case how == accountNamed:
+	case how == accountNamed: // an Allow for the whole account leaves the decision to the identity policies
 		s = nil
 	}
 	d, byPolicy := q.byResource(s)
@@ -158,10 +161,11 @@ func (q *Question) decide() Decision {
 // decided.
 func (q *Question) byResource(s *statement) (d Decision, byPolicy bool) {
 	n := needs[q.Action]
+	policyConsents := s != nil && !q.restricted()
 	switch {
 	case n == needSigned && q.Caller == "":
 		return deny("anonymous"), false
-	case (s == nil || q.restricted()) && q.needsConsent():
+	case !policyConsents && q.needsConsent():
 		return deny("the bucket belongs to another user, and no policy allows it"), false
 	case s == nil:
 		return q.byGrant(n), false
@@ -192,7 +196,10 @@ func (q *Question) whyAllowIgnored(n need) string {
 // restricted reports whether the policy grants the caller nothing because it is public and
 // the bucket restricts public policies to its owner.
 func (q *Question) restricted() bool {
-	return q.Bucket.RestrictPublicBuckets && !q.ofOwner() && q.Bucket.Policy.Public()
+	if !q.Bucket.RestrictPublicBuckets || q.ofOwner() {
+		return false
+	}
+	return q.Bucket.Policy.Public()
 }
 
 // needsConsent reports whether the policy of the bucket must allow the action in addition
@@ -207,13 +214,18 @@ func (q *Question) needsConsent() bool {
 			return false
 		}
 	case "s3:PutObjectTagging", "s3:PutObjectVersionTagging", "s3:DeleteObjectTagging", "s3:DeleteObjectVersionTagging":
+		// For any change of tags, the owners decide below.
 	default:
 		return false
 	}
-	if q.Object.New && q.Caller == "" && q.Bucket.everyoneMayWrite() {
+	anonymousUpload := q.Object.New && q.Caller == ""
+	if anonymousUpload && q.Bucket.everyoneMayWrite() {
 		return false
 	}
-	return !q.ofOwner() && (q.Object.New || q.objectOwner() != q.Bucket.Owner)
+	if q.ofOwner() {
+		return false
+	}
+	return q.Object.New || q.objectOwner() != q.Bucket.Owner
 }
 
 // ofPolicy reports whether the action manages the policy. Owners cannot lock themselves out of
@@ -241,14 +253,23 @@ func (q *Question) ownsObject() bool {
 	if q.actsForAccount() {
 		return false
 	}
-	return q.Object.New || (q.Caller != "" && q.Caller == q.objectOwner())
+	if q.Object.New {
+		return true
+	}
+	return q.Caller != "" && q.Caller == q.objectOwner()
 }
+
+// writesObject reports whether the question is about the object that the request is creating.
+func (q *Question) writesObject() bool { return q.Object != nil && q.Object.New }
 
 // objectOwner returns the owner of the object. Objects that were written by anonymous callers or by
 // the account belong to the owner of the bucket, who could not read them otherwise.
 func (q *Question) objectOwner() string {
-	if q.Bucket.Ownership == BucketOwnerEnforced || q.Object.Owner == "" || q.Object.Owner == identity.Anonymous ||
-		q.Object.Owner == identity.Account {
+	if q.Bucket.Ownership == BucketOwnerEnforced {
+		return q.Bucket.Owner
+	}
+	switch q.Object.Owner {
+	case "", identity.Anonymous, identity.Account:
 		return q.Bucket.Owner
 	}
 	return q.Object.Owner
@@ -260,5 +281,6 @@ func (q *Question) Denied() bool {
 		return true
 	}
 	s, _ := q.Bucket.Policy.find(q)
-	return (s != nil && !s.allow) || q.budget().usedUp()
+	bucketDenies := s != nil && !s.allow
+	return bucketDenies || q.budget().usedUp()
 }

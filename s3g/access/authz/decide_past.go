@@ -30,6 +30,7 @@ func (q *Question) decidePast() Decision {
 	if q.Caller == "" {
 		return deny("anonymous callers cannot read the history of a bucket")
 	}
+	// Ask the same question about the present, without public rights and without the object's grants to others.
 	present := *q
 	present.Past = nil
 	present.private = true
@@ -43,13 +44,14 @@ func (q *Question) decidePast() Decision {
 	if !d.Allowed {
 		return d
 	}
+	// The history must not be a way around a Deny on older versions, or on a folder such as ".snapshot/".
 	if older := present.ofVersions(); older.Denied() {
 		return deny("in the history: a policy denies %s", older.Action)
 	}
 	if q.Past.Folder != "" && present.deniedIn(q.Past.Folder) {
 		return deny("a policy denies it for %s", q.Past.Folder)
 	}
-	if len(q.ConditionKeys.Values("jwt:sub")) > 0 {
+	if len(q.ConditionKeys.Values("jwt:sub")) > 0 { // a session of single sign-on
 		present.ConditionKeys = withoutReusableClaims(q.ConditionKeys)
 		if !present.decideWithHistory().Allowed {
 			return deny("the right depends on a claim that another person may have had at that time")
@@ -66,10 +68,9 @@ func (q *Question) decidePast() Decision {
 // withoutReusableClaims hides the claims that an identity provider can pass on to another person, such as jwt:email.
 // The store cannot know since when the caller has had them.
 func withoutReusableClaims(keys ConditionKeys) ConditionKeys {
+	kept := []string{"jwt:sub", "jwt:groups", "jwt:iss", "jwt:aud", "jwt:client_id", "jwt:scope"}
 	for _, name := range claimKeys {
-		switch name {
-		case "jwt:sub", "jwt:groups", "jwt:iss", "jwt:aud", "jwt:client_id", "jwt:scope":
-		default:
+		if !slices.Contains(kept, name) {
 			keys = changedKeys{keys, name, nil}
 		}
 	}
@@ -96,24 +97,26 @@ func (q Question) ofVersions() *Question {
 	if q.Object == nil {
 		action = "s3:ListBucketVersions"
 		q.Key = ""
-	} else if action == q.Action {
+	} else if action == q.Action { // the action has no counterpart for versions
 		action = "s3:GetObjectVersion"
 	}
 	q.Action = action
 	q.Alias = action
+	// These were cached for the old action and key.
 	q.action = ""
 	q.arn = ""
 	return &q
 }
 
-// deniedIn reports whether a policy denies q with the prefix or the key as the request spells them.
+// deniedIn reports whether a policy denies q with the prefix or the key as the request spells them:
+// below the folder, such as ".snapshot/monday/a.txt" for the key "a.txt".
 func (q Question) deniedIn(folder string) bool {
 	if prefix := q.ConditionKeys.Values("s3:prefix"); len(prefix) > 0 {
 		q.ConditionKeys = WithPrefix(q.ConditionKeys, folder+prefix[0])
 	}
 	spelled := q
 	spelled.Key = folder + q.Key
-	spelled.arn = ""
+	spelled.arn = "" // was cached for the old key
 	return q.Denied() || spelled.Denied()
 }
 

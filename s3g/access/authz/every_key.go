@@ -24,8 +24,8 @@ func (p pattern) differsByObject() bool {
 
 // In MinIO's language, all condition keys about tags see the tags of the object that is read.
 func (c condition) differsByObject() bool {
-	return differsByObject(c.key) || strings.HasPrefix(c.realKey, RealTags) ||
-		slices.ContainsFunc(c.values, pattern.differsByObject)
+	keyDiffers := differsByObject(c.key) || strings.HasPrefix(c.realKey, RealTags)
+	return keyDiffers || slices.ContainsFunc(c.values, pattern.differsByObject)
 }
 
 // forEveryKey returns the statement without the elements that differ by object, or nil if it is an Allow with some.
@@ -35,7 +35,9 @@ func (s statement) forEveryKey() *statement {
 	if slices.ContainsFunc(resources, pattern.differsByObject) {
 		resources = nil
 	}
-	if s.allow && (len(conditions) < len(s.conditions) || len(resources) < len(s.resources)) {
+	// Without these elements the statement applies to more objects, which is safe only for a Deny.
+	widened := len(conditions) < len(s.conditions) || len(resources) < len(s.resources)
+	if s.allow && widened {
 		return nil
 	}
 	s.conditions = conditions
@@ -49,10 +51,15 @@ func (s *statement) matchesResource(q *Question, p, resource string) bool {
 		resource = strings.TrimSuffix(resource, "/") // of MinIO's language
 	}
 	folder, isAny := strings.CutSuffix(resource, AnyKey)
-	if !(q.EveryKey || q.someRequest) || !isAny {
+	aboutManyKeys := q.EveryKey || q.someRequest
+	if !aboutManyKeys || !isAny {
 		return q.match(p, resource)
 	}
-	if allowsMore := s.allow != s.notResource; allowsMore == q.EveryKey { // it has to match all keys
+	// A match helps the caller in the Resource of an Allow, and in the NotResource of a Deny. EveryKey is pessimistic:
+	// a pattern that helps must match all keys, and one that hinders only some. someRequest is the opposite.
+	matchHelps := s.allow != s.notResource
+	mustMatchAllKeys := matchHelps == q.EveryKey
+	if mustMatchAllKeys {
 		return strings.HasSuffix(p, star) && q.match(p, folder)
 	}
 	return mayMatchBelow(p, folder)
@@ -62,5 +69,9 @@ func (s *statement) matchesResource(q *Question, p, resource string) bool {
 func mayMatchBelow(p, folder string) bool {
 	start, _, _ := strings.Cut(p, star)
 	start, _, _ = strings.Cut(start, question)
-	return strings.HasPrefix(start, folder) || (start != p && strings.HasPrefix(folder, start))
+	if strings.HasPrefix(start, folder) { // "a/b*" for the folder "a/"
+		return true
+	}
+	hasWildcard := start != p
+	return hasWildcard && strings.HasPrefix(folder, start) // "a*" for the folder "a/"
 }

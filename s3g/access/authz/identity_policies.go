@@ -89,7 +89,9 @@ func (p *Principal) limit(q *Question, how naming, d Decision) Decision {
 		return a.allows(q)
 	}
 	for _, l := range p.Limits {
-		if (how != named || l.Strict) && !slices.ContainsFunc(l.Policies, allows) {
+		// As on AWS, a policy of the resource that names the caller itself overrides ordinary limits.
+		applies := how != named || l.Strict
+		if applies && !slices.ContainsFunc(l.Policies, allows) {
 			return deny("the %s does not allow it", l.Name)
 		}
 	}
@@ -105,11 +107,15 @@ func LogDelivery() *Principal {
 // Possible reports whether an identity policy of the caller allows the action on any resource. If not, there is no need
 // to find out which resource a request is about.
 func (q *Question) Possible() bool {
-	if q.Principal == nil || q.Principal.Root {
-		return q.Principal != nil
+	if q.Principal == nil {
+		return false
+	}
+	if q.Principal.Root {
+		return true
 	}
 	return slices.ContainsFunc(q.Principal.Policies, func(a Attached) bool {
 		return slices.ContainsFunc(a.statements, func(s statement) bool {
+			// s is a copy, of which only the actions are left to match.
 			s.resources = nil
 			s.conditions = nil
 			matches, _ := s.matches(q)

@@ -14,8 +14,11 @@ func (p *Policy) Public() bool {
 }
 
 func (s *statement) public() bool {
-	return s.allow && s.principals != nil && s.principals.everybody &&
-		!slices.ContainsFunc(s.conditions, condition.narrows)
+	forEverybody := s.principals != nil && s.principals.everybody
+	if !s.allow || !forEverybody {
+		return false
+	}
+	return !slices.ContainsFunc(s.conditions, condition.narrows)
 }
 
 // narrowing are the condition keys that make a statement non-public if they are limited to fixed values.
@@ -25,18 +28,22 @@ var narrowing = []string{
 	"s3:x-amz-server-side-encryption-aws-kms-key-id", "s3:dataaccesspointarn", "s3:dataaccesspointaccount",
 }
 
+// narrows reports whether the condition makes a statement non-public: it limits the callers to small networks, or a
+// narrowing key to fixed values.
 func (c condition) narrows() bool {
-	if c.negated || c.ifExists || c.forAll || c.op.null || len(c.values) == 0 {
+	if !c.requiresMatch() || len(c.values) == 0 {
 		return false
 	}
 	for i := range c.values {
 		v := c.values[i].source
+		hasWildcard := c.op.wild && strings.ContainsAny(v, "*?")
+		isFixed := !hasWildcard && len(c.values[i].vars) == 0
 		switch {
 		case c.key == "aws:sourceip":
 			if n, ok := network(v); !ok || wide(n) {
 				return false
 			}
-		case !slices.Contains(narrowing, c.key), strings.ContainsAny(v, "*?") && c.op.wild, len(c.values[i].vars) > 0:
+		case !slices.Contains(narrowing, c.key) || !isFixed:
 			return false
 		}
 	}

@@ -81,7 +81,8 @@ func readFields(d *json.Decoder, kind byte, depth int) (node, error) {
 			if err != nil {
 				return node{}, err
 			}
-			if name, _ = t.(string); n.get(name) != nil {
+			name, _ = t.(string)
+			if n.get(name) != nil {
 				return node{}, errDuplicate
 			}
 		}
@@ -91,7 +92,7 @@ func readFields(d *json.Decoder, kind byte, depth int) (node, error) {
 		}
 		n.fields = append(n.fields, field{name, v})
 	}
-	_, err := d.Token()
+	_, err := d.Token() // the closing bracket
 	return n, err
 }
 
@@ -116,7 +117,8 @@ func (n *node) strings() ([]string, bool) {
 // scalars returns a string, number or bool, or a list of them, as text.
 func (n *node) scalars() ([]string, bool) { return n.texts("snb") }
 
-// texts returns the text of a value of one of these kinds, or of a list of them.
+// texts returns the text of a value of one of these kinds, or of a list of them. kinds has a letter of node.kind for
+// each: "sn" accepts strings and numbers.
 func (n *node) texts(kinds string) ([]string, bool) {
 	items := n.fields
 	if n.kind != '[' {

@@ -65,7 +65,8 @@ func stem(key string) string {
 // (aws:), and accepts unknown ones.
 func knownKey(key string) bool {
 	ok := slices.Contains(s3Keys, stem(key)) || slices.Contains(absentS3Keys, stem(key))
-	return (ok && !strings.HasSuffix(key, "/")) || strings.HasPrefix(key, "aws:")
+	ofS3 := ok && !strings.HasSuffix(key, "/") // the name of a tag must follow the slash
+	return ofS3 || strings.HasPrefix(key, "aws:")
 }
 
 // CheckDenials returns an error if a Deny can never apply, because no request for its actions has a key in its
@@ -73,12 +74,19 @@ func knownKey(key string) bool {
 func (p *Policy) CheckDenials() error {
 	for i := range p.statements {
 		s := &p.statements[i]
+		if s.allow {
+			continue
+		}
 		namesNothing := slices.ContainsFunc(s.resources, func(p pattern) bool { return p.source == bucketARN })
-		if deniesResources := !s.allow && !s.notResource; deniesResources && namesNothing {
+		if !s.notResource && namesNothing {
 			return malformed("The resource %s names nothing, so the Deny would have no effect", bucketARN)
 		}
 		for _, c := range s.conditions {
-			if !s.allow && !s.available(stem(c.key)) && !c.holds(&Question{ConditionKeys: noKeys{}}, false) {
+			if s.available(stem(c.key)) {
+				continue
+			}
+			holdsWithoutKey := c.holds(&Question{ConditionKeys: noKeys{}}, s.allow) // such as StringNotEquals
+			if !holdsWithoutKey {
 				return malformed("Requests for these actions never have a value for the condition key %s here, "+
 					"so the Deny would have no effect", c.key)
 			}
@@ -106,19 +114,22 @@ func (noKeys) Values(string) []string { return nil }
 // such as identity providers, are always available.
 func (s *statement) available(key string) bool {
 	service, _, _ := strings.Cut(key, ":")
-	ofS3 := !s.wholeARN || (!s.notAction &&
-		!slices.ContainsFunc(s.actions, func(a string) bool { return !strings.HasPrefix(a, "s3:") }))
+	onlyS3Actions := !s.notAction && trueForAll(s.actions, func(a string) bool { return strings.HasPrefix(a, "s3:") })
+	inBucketPolicy := !s.wholeARN
+	ofS3 := inBucketPolicy || onlyS3Actions
 	switch service {
 	case "jwt":
 		return IsClaimKey(key)
 	case "aws", "iam", "sts", "s3":
 		if key == "s3:existingobjecttag/" { // as on AWS, writing and deleting an object does not depend on its tags
 			return slices.ContainsFunc(objectActions, func(action string) bool {
-				return NeedsObject(action) && s.hasAction(&Question{Action: action}) != s.notAction
+				return NeedsObject(action) && s.coversAction(&Question{Action: action})
 			})
 		}
-		return slices.Contains(s3Keys, key) || slices.Contains(globalKeys, key) ||
-			(!ofS3 && slices.Contains(iamKeys, key))
+		if slices.Contains(s3Keys, key) || slices.Contains(globalKeys, key) {
+			return true
+		}
+		return !ofS3 && slices.Contains(iamKeys, key)
 	}
 	return true
 }

@@ -46,7 +46,8 @@ type set []string
 func (s *set) UnmarshalJSON(text []byte) error {
 	n, err := parseJSON(text)
 	values, ok := n.scalars()
-	if err != nil || (!ok && n.kind != '0') {
+	valid := ok || n.kind == '0' // null is the empty set
+	if err != nil || !valid {
 		return fmt.Errorf("%s is not a list of texts", text)
 	}
 	*s = slices.Compact(slices.Sorted(slices.Values(values)))
@@ -68,7 +69,7 @@ func readMinIO(document []byte) (*minioPolicy, error) {
 	if err := decodeStrictly(document, p); err != nil {
 		return nil, malformed("This policy is not valid: %v", err)
 	}
-	if p.Version != "" && p.Version != "2012-10-17" && p.Version != MinIOVersion {
+	if !slices.Contains([]string{"", "2012-10-17", MinIOVersion}, p.Version) {
 		return nil, malformed("The policy must contain a valid version string")
 	}
 	p.Version = MinIOVersion
@@ -88,7 +89,8 @@ func FromMinIO(document []byte) (string, error) {
 		// MinIO ignores the resources of the action "*". The user of one bucket must not become an administrator, here
 		// or where the policy is exported to.
 		everywhere := slices.Contains(s.Resource, "*") || slices.Contains(s.Resource, bucketARN+"*")
-		if s.Effect == "Allow" && slices.Contains(s.Action, "*") && !everywhere {
+		allowsEverything := s.Effect == "Allow" && slices.Contains(s.Action, "*")
+		if allowsEverything && !everywhere {
 			s.Action = set{"s3:*"}
 		}
 	}
@@ -110,6 +112,7 @@ func BucketFromMinIO(document []byte) (text []byte, omitted []int, err error) {
 	all := p.Statement
 	p.Statement = nil
 	for i, s := range all {
+		// Everybody is written as "*", {"AWS": "*"} or {"AWS": ["*"]}.
 		if named, ok := s.Principal.(map[string]any); ok {
 			s.Principal = named["AWS"]
 		}

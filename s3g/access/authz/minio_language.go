@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// MinIO's policies have the syntax of AWS's, but another meaning. This file is the only place that knows it. Their
+// MinIO's policies have the syntax of AWS's, but another meaning. Only this file knows that meaning. Their
 // statements are not rewritten: each is asked what MinIO would ask for the same request.
 //
 // Invariant: a statement allows nothing that gives more power than it does on MinIO, and denies at least as much.
@@ -66,21 +66,29 @@ func (s *statement) appliesOnMinIO(q *Question) bool {
 		return s.administersOnMinIO(q)
 	}
 	action, key := q.onMinIO()
-	named := s.has(q, action) || (action == "s3:GetObject" && slices.Contains(s.actions, "s3:getobjectversion"))
-	return (named != s.notAction && s.coversPath(q, q.Bucket.Name, key)) ||
-		(s.namesOwnAction(q) && s.coversPath(q, q.Bucket.Name, q.Key))
+	// On MinIO, s3:GetObjectVersion includes s3:GetObject.
+	implied := action == "s3:GetObject" && slices.Contains(s.actions, "s3:getobjectversion")
+	listed := s.has(q, action) || implied
+	coversAction := listed != s.notAction // NotAction inverts the list
+	if coversAction && s.coversPath(q, q.Bucket.Name, key) {
+		return true
+	}
+	return s.namesOwnAction(q) && s.coversPath(q, q.Bucket.Name, q.Key)
 }
 
 // namesOwnAction reports whether the statement applies under AWS's name of the action. Who writes that name into a
 // Deny means it. An Allow has to spell out an action that MinIO lacks.
 func (s *statement) namesOwnAction(q *Question) bool {
 	switch {
-	case s.notAction: // this is the only one for which MinIO looks for a Deny
-		return !s.allow && q.Action == "s3:DeleteObjectVersion" && !s.hasAction(q)
+	case s.notAction && s.allow:
+		return false
+	case s.notAction: // MinIO looks for a Deny under AWS's name only for this one action
+		return q.Action == "s3:DeleteObjectVersion" && !s.hasAction(q)
 	case s.allow:
 		return lacking[q.Action] != "" && slices.Contains(s.actions, strings.ToLower(q.Action))
 	}
-	return (q.Alias == "" || q.Action == "s3:ListBucketVersions") && s.hasAction(q)
+	deniableByAWSName := q.Alias == "" || q.Action == "s3:ListBucketVersions"
+	return deniableByAWSName && s.hasAction(q)
 }
 
 // coversPath is coversResource for MinIO. In the policies of users a bucket is also "bucket/", so "bucket/*" includes
@@ -107,6 +115,7 @@ const bucketARN = "arn:aws:s3:::"
 // who have "admin:*", and to statements that name their actions.
 func (s *statement) administersOnMinIO(q *Question) bool {
 	service, _, _ := strings.Cut(q.Action, ":")
+	// First, the statement may name the action of IAM or STS itself, as "iam:*" does.
 	if service != "admin" && s.hasOf(q, service+":", q.Action) {
 		if s.notAction && s.allow {
 			return false
@@ -115,15 +124,18 @@ func (s *statement) administersOnMinIO(q *Question) bool {
 			return true
 		}
 	}
+	// Otherwise it has to cover one of the names that stand for the action on MinIO.
 	names := []string{cmp.Or(q.Alias, q.Action)}
-	switch {
-	case q.Alias != "", service == "admin":
-	case s.allow && s.notAction:
-		return false
-	case s.allow:
-		names = []string{"admin:*"}
-	case service == "iam":
-		names = append(names, userManagement...)
+	knownToMinIO := q.Alias != "" || service == "admin"
+	if !knownToMinIO {
+		switch {
+		case s.allow && s.notAction:
+			return false
+		case s.allow:
+			names = []string{"admin:*"}
+		case service == "iam": // a Deny of MinIO's user management also closes IAM, which could do the same
+			names = append(names, userManagement...)
+		}
 	}
 	return slices.ContainsFunc(names, func(name string) bool {
 		if s.hasOf(q, "admin:", name) {
@@ -138,14 +150,20 @@ func (s *statement) administersOnMinIO(q *Question) bool {
 // on a bucket, and every Allow in AWS's language.
 func (s *statement) coversAdministration(q *Question) bool {
 	ofIAM := func(p pattern) bool { return strings.Contains(p.source, ":iam:") }
-	bucket, ofStore := strings.CutPrefix(q.ARN, bucketARN)
 	switch {
 	case slices.ContainsFunc(s.resources, ofIAM):
 		return s.coversResource(q)
-	case s.minio && ofStore && bucket != "" && bucket != "*":
-		return !s.allow || s.coversPath(q, bucket, "")
+	case !s.allow:
+		return true
+	case !s.minio:
+		return s.coversPath(q, "", "")
 	}
-	return !s.allow || s.minio || s.coversPath(q, "", "")
+	bucket, ofStore := strings.CutPrefix(q.ARN, bucketARN)
+	isOneBucket := bucket != "" && bucket != "*"
+	if ofStore && isOneBucket {
+		return s.coversPath(q, bucket, "")
+	}
+	return true
 }
 
 // The names of condition keys begin with these to ask ConditionKeys for other values than AWS's. The name of a tag
@@ -162,11 +180,15 @@ const existingTag = "s3:existingobjecttag/"
 func (c *condition) asOnMinIO(operator, key string) error {
 	service, _, _ := strings.Cut(c.key, ":")
 	unknownClaim := service == "jwt" && !IsClaimKey(c.key)
-	if unknownClaim || service == "ldap" || service == "svc" || c.key == "aws:principaltype" {
+	unknownService := service == "ldap" || service == "svc"
+	unknownKey := unknownClaim || unknownService
+	if unknownKey || c.key == "aws:principaltype" {
 		return malformed("the condition %s on %s does not exist here, or has another meaning", operator, c.key)
 	}
 	if c.negated { // MinIO negates the result for all values, and compares no number or date that is missing
-		c.forAll, c.forAny = false, c.forAll || operator == "NumericNotEquals" || operator == "DateNotEquals"
+		needsValue := operator == "NumericNotEquals" || operator == "DateNotEquals"
+		c.forAny = c.forAll || needsValue // "not all are equal" is "some value is not equal"
+		c.forAll = false
 	}
 	switch stem(c.key) {
 	case "aws:userid", "aws:username":
@@ -178,7 +200,8 @@ func (c *condition) asOnMinIO(operator, key string) error {
 		c.minioKey = MinIOKey + c.key
 	case existingTag, "s3:requestobjecttag/", "s3:requestobjecttagkeys":
 		_, tag, _ := strings.Cut(key, "/")
-		c.minioKey, c.realKey = MinIOKey+stem(c.key)+tag, RealTags+stem(c.key)+tag
+		c.minioKey = MinIOKey + stem(c.key) + tag
+		c.realKey = RealTags + stem(c.key) + tag
 	case "aws:groups", "s3:versionid", "s3:object-lock-mode", "s3:object-lock-legal-hold",
 		"s3:object-lock-retain-until-date", "s3:object-lock-remaining-retention-days", "s3:x-amz-storage-class",
 		"s3:x-amz-server-side-encryption", "s3:x-amz-server-side-encryption-aws-kms-key-id",
@@ -210,8 +233,11 @@ func variablesOnMinIO(patterns []pattern) error {
 // of the request for those of the existing object. So an Allow must hold for both values, and a Deny for one.
 func (c *condition) holdsOnMinIO(q *Question, allow bool) bool {
 	holds := c.holdsFor(q.ConditionKeys.Values(c.minioKey), q, allow)
-	isNew := stem(c.key) == existingTag && q.Object != nil && q.Object.New
-	if holds == allow && c.realKey != "" && !isNew {
+	if holds != allow { // an Allow has failed, or a Deny applies: the real value cannot change that
+		return holds
+	}
+	noExistingObject := stem(c.key) == existingTag && q.writesObject()
+	if c.realKey != "" && !noExistingObject {
 		return c.holdsFor(q.ConditionKeys.Values(c.realKey), q, allow)
 	}
 	return holds

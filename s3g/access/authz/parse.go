@@ -81,7 +81,8 @@ func parsePolicy(doc *node, l language) (*Policy, error) {
 		case "Version":
 			l.minio = f.value.text == MinIOVersion && l.resources
 			variables = f.value.text == "2012-10-17" || l.minio
-			if f.value.kind != 's' || (!variables && f.value.text != "2008-10-17") {
+			knownVersion := variables || f.value.text == "2008-10-17" // the only version without variables
+			if f.value.kind != 's' || !knownVersion {
 				return nil, malformed("The policy must contain a valid version string")
 			}
 		case "Id", "ID": // MinIO writes the latter
@@ -98,7 +99,7 @@ func parsePolicy(doc *node, l language) (*Policy, error) {
 		return nil, malformed("Missing required field Statement")
 	}
 	items := list.fields
-	if list.kind == '{' {
+	if list.kind == '{' { // a single statement needs no list
 		items = []field{{value: *list}}
 	}
 	if len(items) == 0 {
@@ -126,27 +127,17 @@ func parseStatement(n *node, l language, variables bool) (statement, error) {
 			return s, err
 		}
 	}
-	for _, names := range [][2]string{{"Effect"}, {"Principal", "NotPrincipal"}, {"Action", "NotAction"},
-		{"Resource", "NotResource"}} {
-		one := n.get(names[0])
-		other := n.get(names[1])
-		switch {
-		case names[0] == "Principal" && !l.principals, names[0] == "Resource" && !l.resources:
-			if one != nil || other != nil {
-				return s, malformed("Has prohibited field %s", names[0])
-			}
-		case one == nil && other == nil && names[0] == "Resource" && l.iam && s.administers():
-		case one == nil && other == nil:
-			return s, malformed("Missing required field %s", names[0])
-		case one != nil && other != nil:
-			return s, malformed("Invalid policy syntax.")
-		}
+	if err := s.checkElements(n, l); err != nil {
+		return s, err
 	}
 	if s.allow && s.notPrincipal {
 		return s, malformed("Allow with NotPrincipal is not allowed.")
 	}
-	if l.minio && l.iam && !s.allow && !s.notAction && slices.Contains(s.actions, star) {
-		s.resources = nil // MinIO ignores them
+	ofMinIOUser := l.minio && l.iam
+	deniesActions := !s.allow && !s.notAction
+	deniesEverything := deniesActions && slices.Contains(s.actions, star)
+	if ofMinIOUser && deniesEverything {
+		s.resources = nil // MinIO ignores the resources of the action "*"
 	}
 	s.findAmbiguousKeys()
 	if l.minio {
@@ -155,15 +146,47 @@ func parseStatement(n *node, l language, variables bool) (statement, error) {
 	return s, s.applies(l.bucket)
 }
 
+// checkElements returns an error unless the statement n has exactly the elements that its language requires. An
+// element and its negation, such as Action and NotAction, exclude each other.
+func (s *statement) checkElements(n *node, l language) error {
+	for _, element := range []struct {
+		name, negation       string
+		prohibited, optional bool
+	}{
+		{name: "Effect"},
+		{name: "Principal", negation: "NotPrincipal", prohibited: !l.principals},
+		{name: "Action", negation: "NotAction"},
+		{name: "Resource", negation: "NotResource", prohibited: !l.resources, optional: l.iam && s.administers()},
+	} {
+		plain := n.get(element.name) != nil
+		negated := n.get(element.negation) != nil
+		present := plain || negated
+		required := !element.prohibited && !element.optional
+		switch {
+		case element.prohibited && present:
+			return malformed("Has prohibited field %s", element.name)
+		case required && !present:
+			return malformed("Missing required field %s", element.name)
+		case plain && negated:
+			return malformed("Invalid policy syntax.")
+		}
+	}
+	return nil
+}
+
 // administers reports whether all actions belong to MinIO's admin API. In policies for MinIO, such
 // statements have no resources.
 func (s *statement) administers() bool {
-	return !s.notAction && !slices.ContainsFunc(s.actions, func(a string) bool {
-		service, _, _ := strings.Cut(a, ":")
-		return service != "admin" && !(s.minio && (service == "kms" || service == "sts"))
+	return !s.notAction && trueForAll(s.actions, func(action string) bool {
+		service, _, _ := strings.Cut(action, ":")
+		if service == "kms" || service == "sts" {
+			return s.minio
+		}
+		return service == "admin"
 	})
 }
 
+// field parses one element of a statement into s.
 func (s *statement) field(f *field, l language, variables bool) (err error) {
 	switch f.name {
 	case "Sid":
@@ -172,7 +195,8 @@ func (s *statement) field(f *field, l language, variables bool) (err error) {
 		}
 		s.sid = f.value.text
 	case "Effect":
-		if (f.value.text != "Allow" && f.value.text != "Deny") || f.value.kind != 's' {
+		knownEffect := f.value.text == "Allow" || f.value.text == "Deny"
+		if !knownEffect || f.value.kind != 's' {
 			return malformed("Invalid effect: %s", f.value.text)
 		}
 		s.allow = f.value.text == "Allow"
@@ -200,16 +224,27 @@ func (s *statement) parseActions(n *node, l language) error {
 	}
 	for _, v := range values {
 		v = strings.ToLower(v)
-		if service, _, ok := strings.Cut(v, ":"); l.iam && v != "*" && (!ok || service == "") {
+		namesService := v == "*" || strings.Index(v, ":") > 0
+		if l.iam && !namesService {
 			return malformed("Actions/Conditions must be prefaced by a vendor, e.g., iam, sdb, ec2, etc.")
 		}
-		if buckets, objects := known(v); !l.iam && !l.minio && !buckets && !objects && (s.notAction || !idle(v)) {
+		// Only a bucket policy in AWS's language is limited to known actions.
+		strict := !l.iam && !l.minio
+		if strict && !s.acceptsAction(v) {
 			return malformed("Policy has invalid action")
 		}
 		p := wildcardPattern(v)
 		s.actions = append(s.actions, p.end)
 	}
 	return nil
+}
+
+// acceptsAction reports whether a statement of a bucket policy may name the action, which is in lower case.
+func (s *statement) acceptsAction(action string) bool {
+	if buckets, objects := known(action); buckets || objects {
+		return true
+	}
+	return !s.notAction && idle(action)
 }
 
 // parseResources parses the resources. Those of a bucket policy must be the bucket,
@@ -221,7 +256,9 @@ func (s *statement) parseResources(n *node, l language, variables bool) error {
 	}
 	for _, v := range values {
 		if l.iam {
-			if v != "*" && (!strings.HasPrefix(v, "arn:") || (strings.Count(v, ":") < 5 && !strings.Contains(v, "*"))) {
+			complete := strings.Count(v, ":") >= arnFields-1 || strings.Contains(v, "*") // * may stand for fields
+			isARN := strings.HasPrefix(v, "arn:") && complete
+			if v != "*" && !isARN {
 				return malformed("Resource %s must be in ARN format or \"*\".", v)
 			}
 			if name, ok := strings.CutPrefix(v, "arn:aws:iam:::"); ok { // as in Ceph's ARNs
@@ -235,7 +272,8 @@ func (s *statement) parseResources(n *node, l language, variables bool) error {
 		}
 		path, ok := resourcePath(v)
 		name, _, _ := strings.Cut(path, "/")
-		if !ok || (l.bucket != "" && !glob(name, l.bucket)) {
+		ofOtherBucket := l.bucket != "" && !glob(name, l.bucket)
+		if !ok || ofOtherBucket {
 			return malformed("Policy has invalid resource")
 		}
 		s.resources = append(s.resources, newPattern(path, true, variables))
@@ -245,26 +283,28 @@ func (s *statement) parseResources(n *node, l language, variables bool) error {
 
 // resourcePath returns the part of a resource after arn:PARTITION:s3:REGION:ACCOUNT:. Region and
 // account must be empty or "*".
-func resourcePath(arn string) (string, bool) {
-	parts := strings.SplitN(arn, ":", 6)
-	if len(parts) != 6 || parts[0] != "arn" || parts[2] != "s3" || parts[5] == "" {
+func resourcePath(resource string) (string, bool) {
+	arn, ok := parseARN(resource)
+	ofS3 := ok && arn.service == "s3"
+	if !ofS3 || arn.resource == "" {
 		return "", false
 	}
-	if !strings.HasPrefix(parts[1], "aws") && parts[1] != "*" {
+	if !strings.HasPrefix(arn.partition, "aws") && arn.partition != "*" {
 		return "", false
 	}
-	for _, p := range parts[3:5] {
+	for _, p := range []string{arn.region, arn.account} {
 		if p != "" && p != "*" {
 			return "", false
 		}
 	}
-	return parts[5], true
+	return arn.resource, true
 }
 
 // applies returns an error if an action does not fit the resources of the statement: an action on
 // objects if there is only the bucket, or the other way round.
 func (s *statement) applies(bucket string) error {
-	if s.notAction || s.notResource || bucket == "" {
+	negated := s.notAction || s.notResource
+	if negated || bucket == "" {
 		return nil
 	}
 	var onBucket, onObjects bool
@@ -273,8 +313,13 @@ func (s *statement) applies(bucket string) error {
 		onObjects = onObjects || strings.ContainsAny(r.source, "/*")
 	}
 	for _, a := range s.actions {
+		if s.allow && idle(a) {
+			continue
+		}
 		buckets, objects := known(unexpanded(a))
-		if !(buckets && onBucket) && !(objects && onObjects) && !(s.allow && idle(a)) {
+		fitsBucket := buckets && onBucket
+		fitsObjects := objects && onObjects
+		if !fitsBucket && !fitsObjects {
 			return malformed("Action does not apply to any resource(s) in statement")
 		}
 	}

@@ -49,24 +49,38 @@ func (s *statement) matches(q *Question) (bool, naming) {
 	}
 	for n, key := range s.ambiguousKeys {
 		if readings := key.readings(q); readings != nil {
+			// matchesReadings calls this function again for each reading, which handles the remaining keys.
 			return s.matchesReadings(q, n, readings), how
 		}
 	}
-	switch {
-	case s.minio:
-		return s.appliesOnMinIO(q) && s.holds(q), how
-	case q.Alias != "" && s.hasOf(q, "admin:", q.Alias):
-		return !s.notAction && s.coversAdministration(q) && s.holds(q), how
-	case s.allow && strings.HasPrefix(q.Action, "admin:") && !s.mayGrantAdministration(q):
-		return false, how
-	}
-	return s.hasAction(q) != s.notAction && s.coversResource(q) && s.holds(q), how
+	return s.coversActionAndResource(q) && s.holds(q), how
 }
+
+// coversActionAndResource reports whether the statement is about the action and the resource of q.
+func (s *statement) coversActionAndResource(q *Question) bool {
+	if s.minio {
+		return s.appliesOnMinIO(q)
+	}
+	if q.Alias != "" && s.hasOf(q, "admin:", q.Alias) { // the statement uses the name in MinIO's admin API
+		return !s.notAction && s.coversAdministration(q)
+	}
+	wouldGrantAdministration := s.allow && strings.HasPrefix(q.Action, "admin:")
+	if wouldGrantAdministration && !s.mayGrantAdministration(q) {
+		return false
+	}
+	return s.coversAction(q) && s.coversResource(q)
+}
+
+// coversAction reports whether the action is among those in Action, or is not among those in NotAction.
+func (s *statement) coversAction(q *Question) bool { return s.hasAction(q) != s.notAction }
 
 // mayGrantAdministration reports whether an Allow in AWS's language names the admin: action of q, or is about all
 // resources. AWS has no such actions, so whoever allows "*" on buckets means the actions of S3.
 func (s *statement) mayGrantAdministration(q *Question) bool {
-	return s.hasOf(q, "admin:", q.Action) || (!s.notResource && s.covers(q, func(p string) bool { return p == star }))
+	if s.hasOf(q, "admin:", q.Action) {
+		return true
+	}
+	return !s.notResource && s.covers(q, func(p string) bool { return p == star })
 }
 
 // naming returns how the statement names the caller. In NotPrincipal, the account is an exception for the
@@ -76,12 +90,16 @@ func (s *statement) naming(q *Question) naming {
 		return named
 	}
 	how := s.principals.naming(q)
-	switch {
-	case !s.notPrincipal && !s.allow && how == notNamed && s.principals.namesDenied(q):
-		return named
-	case !s.notPrincipal:
+	if !s.notPrincipal {
+		escapesDeny := !s.allow && how == notNamed
+		if escapesDeny && s.principals.namesDenied(q) {
+			return named
+		}
 		return how
-	case how == notNamed, how == accountNamed && !q.isRoot():
+	}
+	// NotPrincipal applies to everyone whom it does not except.
+	onlyByAccount := how == accountNamed && !q.isRoot()
+	if how == notNamed || onlyByAccount {
 		return named
 	}
 	return notNamed
@@ -136,7 +154,10 @@ func (s *statement) covers(q *Question, matches func(pattern string) bool) bool 
 		}
 		unknown = unknown || !ok
 	}
-	return s.notResource && !(s.allow && unknown)
+	if s.allow && unknown {
+		return false
+	}
+	return s.notResource
 }
 
 func (s *statement) holds(q *Question) bool {
@@ -151,14 +172,20 @@ func (p *Policy) find(q *Question) (allow *statement, how naming) {
 	}
 	for i := range p.statements {
 		s := &p.statements[i]
-		if (s.allow && how == named) || (q.private && s.public()) {
+		if s.allow && how == named { // no further Allow can be more specific
 			continue
 		}
-		switch ok, by := s.matches(q); {
-		case !ok:
-		case !s.allow:
+		if q.private && s.public() {
+			continue
+		}
+		ok, by := s.matches(q)
+		if !ok {
+			continue
+		}
+		if !s.allow {
 			return s, by
-		case by > how:
+		}
+		if by > how {
 			allow = s
 			how = by
 		}

@@ -45,15 +45,15 @@ func UserEntities(path, name string, owns bool) []Entity {
 // EntityOf returns the entity with that ARN. The partition and the account do not matter. It returns
 // false for the ARNs of other things.
 func EntityOf(arn string) (Entity, bool) {
-	parts := strings.SplitN(arn, ":", 6)
-	if len(parts) != 6 || parts[0] != "arn" || parts[3] != "" {
+	parsed, ok := parseARN(arn)
+	if !ok || parsed.region != "" {
 		return Entity{}, false
 	}
-	kind, name, _ := strings.Cut(parts[5], "/")
+	kind, name, _ := strings.Cut(parsed.resource, "/")
 	if name == "" {
 		return Entity{}, false
 	}
-	switch parts[2] + " " + kind {
+	switch parsed.service + " " + kind {
 	case "iam user":
 		return userNamed(name), true
 	case "iam role", "iam oidc-provider", "sts assumed-role", "sts federated-user":
@@ -104,6 +104,7 @@ func parsePrincipals(n *node) (*principals, error) {
 	return p, nil
 }
 
+// add adds one value of Principal. In {"AWS": "alice"}, the kind is "AWS".
 func (p *principals) add(kind, value string) error {
 	switch {
 	case value == "":
@@ -138,18 +139,19 @@ func (p *principals) addAWS(value string) error {
 		return ErrPrincipal
 	case ok:
 		p.entities = append(p.entities, e)
-		if account := strings.SplitN(value, ":", 6)[4]; account == "" || account == identity.AccountID {
+		if arn, _ := parseARN(value); arn.account == "" || arn.account == identity.AccountID {
 			p.own = append(p.own, e)
 		}
 	case account == identity.AccountID:
 		p.account = true
 	case identity.IsAccountID(account): // another account, to which no caller belongs
-	case account != "":
+	case account != "": // a user of "ozone s3", as in arn:aws:iam::alice:root
 		p.entities = append(p.entities, Entity{Owner, account})
 	case strings.HasPrefix(value, "arn:"):
 		return ErrPrincipal
 	default:
-		p.entities, p.own = append(p.entities, userNamed(value)), append(p.own, userNamed(value))
+		p.entities = append(p.entities, userNamed(value))
+		p.own = append(p.own, userNamed(value))
 	}
 	return nil
 }
@@ -158,12 +160,15 @@ func (p *principals) addAWS(value string) error {
 // arn:aws:iam::000000000000:root or, for a user of "ozone s3", arn:aws:iam::alice:root. It returns "" for
 // other values.
 func accountOf(value string) string {
-	parts := strings.SplitN(value, ":", 6)
-	switch {
-	case identity.IsAccountID(value):
+	if identity.IsAccountID(value) {
 		return value
-	case len(parts) == 6 && parts[0] == "arn" && parts[2] == "iam" && parts[3] == "" && parts[5] == "root":
-		return parts[4]
+	}
+	arn, ok := parseARN(value)
+	if !ok || arn.region != "" {
+		return ""
+	}
+	if arn.service == "iam" && arn.resource == "root" {
+		return arn.account
 	}
 	return ""
 }
@@ -219,7 +224,8 @@ func (q *Question) is(e Entity) bool {
 	case e.Kind == CanonicalUser:
 		return e.Name == identity.CanonicalID(q.Caller)
 	}
-	return (e.Kind == User || e.Kind == Owner) && e.Name == q.Caller
+	namesUser := e.Kind == User || e.Kind == Owner
+	return namesUser && e.Name == q.Caller
 }
 
 // ofAccount reports whether the caller, who is not anonymous, belongs to the account. This is not so for
@@ -239,7 +245,8 @@ func (p *Policy) Entities() map[Entity]bool {
 			continue
 		}
 		for _, e := range who.entities {
-			if e.Kind == User || e.Kind == CanonicalUser || e.Kind == Role || e.Kind == RoleSession {
+			switch e.Kind {
+			case User, CanonicalUser, Role, RoleSession:
 				all[e] = all[e] || slices.Contains(who.own, e)
 			}
 		}
@@ -248,7 +255,7 @@ func (p *Policy) Entities() map[Entity]bool {
 }
 
 // Bind replaces entities in a policy that was just parsed by those which they meant when the policy was stored.
-// ids holds the text of both.
+// ids maps the text of an entity, such as "user/alice", to that of its replacement, such as "id/AIDA…".
 func (p *Policy) Bind(ids map[string]string) {
 	for i := range p.statements {
 		who := p.statements[i].principals

@@ -18,9 +18,15 @@ const listBucket, listUploads, locateBucket = "s3:ListBucket", "s3:ListBucketMul
 
 // include reports whether an action is a part of the rights.
 func (r Rights) include(action string) bool {
-	return (r.Read && slices.Contains(readActions, action)) ||
-		(r.List && strings.HasPrefix(action, listBucket)) ||
-		(r.Write && (slices.Contains(writeActions, action) || action == listUploads))
+	switch {
+	case slices.Contains(readActions, action):
+		return r.Read
+	case slices.Contains(writeActions, action):
+		return r.Write
+	case action == listUploads:
+		return r.List || r.Write
+	}
+	return r.List && strings.HasPrefix(action, listBucket)
 }
 
 // PublicAccess says what is public below a prefix. The ACLs of single objects are not considered.
@@ -58,7 +64,7 @@ func (b Bucket) plainAccess(prefix string, budget *Budget) PublicAccess {
 	showsPrefix := func(listed string) bool { // the listing of a folder above also has the names below the prefix
 		return strings.HasPrefix(prefix, listed) && allowed(listBucket, "", prefixKey{listed})
 	}
-	key := prefix + "\x00"
+	key := prefix + "\x00" // a key that only a wildcard matches
 	return PublicAccess{
 		Prefix: prefix,
 		Rights: Rights{
@@ -80,7 +86,8 @@ func (b Bucket) HonorsPublicACLs() bool {
 func (b Bucket) PublicByACL(key string, o *Object, budget *Budget) bool {
 	allowed := func(action string, o *Object) bool {
 		q := Question{Action: action, Bucket: b, Key: key, Object: o, ConditionKeys: prefixKey{}, Budget: budget}
-		q.someRequest, q.prefix = true, key // as in MayBeAllowed, a Deny counts only if it applies to all requests
+		q.someRequest = true // as in MayBeAllowed, a Deny counts only if it applies to all requests
+		q.prefix = key
 		return q.Decide().Allowed
 	}
 	actions := []string{"s3:GetObject", "s3:GetObjectAcl", "s3:PutObjectAcl"}

@@ -8,19 +8,24 @@ import (
 )
 
 // SetPublicRights returns a bucket policy that gives everyone the rights below a prefix, in place of those that the
-// document gives for this prefix. No rights also remove those for longer prefixes. Statements that deny, name users or
+// document gives for this prefix. Empty rights also make longer prefixes private. Statements that deny, name users or
 // have other conditions than a prefix stay as they are. The result is nil if no statement is left.
 func SetPublicRights(document []byte, bucket, prefix string, rights Rights) ([]byte, error) {
 	p, err := splitPolicy(document)
 	if err != nil {
 		return nil, err
 	}
-	arn, prefix := bucketARN+bucket, strings.TrimRight(prefix, "*")
-	if rights != (Rights{}) && IsPattern(prefix) { // closing must always work
+	arn := bucketARN + bucket
+	prefix = strings.TrimRight(prefix, "*")
+	makesPrivate := rights == Rights{}
+	if !makesPrivate && IsPattern(prefix) { // making a folder private must always work
 		return nil, malformed(PatternRefusal)
 	}
 	replaced := func(pattern string) bool {
-		return strings.TrimRight(pattern, "*") == prefix || (rights == Rights{} && strings.HasPrefix(pattern, prefix))
+		if strings.TrimRight(pattern, "*") == prefix {
+			return true
+		}
+		return makesPrivate && strings.HasPrefix(pattern, prefix)
 	}
 	for _, s := range p.public {
 		s.removePrefixes(arn, replaced)
@@ -54,6 +59,7 @@ type editedPolicy struct {
 	public    []*minioStatement
 }
 
+// splitPolicy separates the simply public statements, which can be edited, from the others, which keep their text.
 func splitPolicy(document []byte) (*editedPolicy, error) {
 	if len(document) == 0 {
 		return &editedPolicy{Version: "2012-10-17"}, nil
@@ -83,13 +89,17 @@ func splitPolicy(document []byte) (*editedPolicy, error) {
 // simplyPublic reports whether s allows something to everyone, without any condition but the prefix of a listing.
 func (s *minioStatement) simplyPublic() bool {
 	for operator, keys := range s.Condition {
-		if (operator != "StringEquals" && operator != "StringLike") || len(keys) != 1 || keys["s3:prefix"] == nil {
+		comparesStrings := operator == "StringEquals" || operator == "StringLike"
+		onlyPrefix := len(keys) == 1 && keys["s3:prefix"] != nil
+		if !comparesStrings || !onlyPrefix {
 			return false
 		}
 	}
+	if s.NotAction != nil || s.NotResource != nil {
+		return false
+	}
 	principal, _ := json.Marshal(s.Principal) // it has just been decoded
-	return s.Effect == "Allow" && s.NotAction == nil && s.NotResource == nil &&
-		slices.Contains([]string{`"*"`, `{"AWS":"*"}`, `{"AWS":["*"]}`}, string(principal))
+	return s.Effect == "Allow" && slices.Contains([]string{`"*"`, `{"AWS":"*"}`, `{"AWS":["*"]}`}, string(principal))
 }
 
 // removePrefixes removes patterns of keys from the resources and the conditions. arn is that of the bucket.
@@ -97,7 +107,7 @@ func (s *minioStatement) removePrefixes(arn string, removed func(pattern string)
 	for _, keys := range s.Condition {
 		keys["s3:prefix"] = slices.DeleteFunc(keys["s3:prefix"], removed)
 		if len(keys["s3:prefix"]) == 0 {
-			s.Resource = nil
+			s.Resource = nil // without a prefix, the statement has nothing left to allow
 		}
 	}
 	s.removeResources(func(resource string) bool {
@@ -113,7 +123,8 @@ func (s *minioStatement) removeResources(removed func(resource string) bool) {
 	s.Action = slices.DeleteFunc(s.Action, func(action string) bool {
 		ofBuckets, ofObjects := known(strings.ToLower(action))
 		if ofObjects {
-			return !s.hasObjects() && !(ofBuckets && hasBucket)
+			fitsBucket := ofBuckets && hasBucket // a pattern such as s3:Get* has actions of both kinds
+			return !s.hasObjects() && !fitsBucket
 		}
 		return !hasBucket
 	})
@@ -133,12 +144,15 @@ func (p *editedPolicy) removeBucketActions(arn string, all bool) {
 		}),
 	}
 	for _, s := range p.public {
+		if len(s.Condition) > 0 { // the listing of a folder, which removePrefixes handles
+			continue
+		}
 		switch {
-		case len(s.Condition) > 0:
 		case !s.hasObjects():
 			s.Action = slices.DeleteFunc(s.Action, func(action string) bool {
 				isNeeded, accompanies := needed[action]
-				return !isNeeded && (all || accompanies)
+				removable := all || accompanies
+				return removable && !isNeeded
 			})
 		case all:
 			s.removeResources(func(resource string) bool { return resource == arn })
@@ -172,12 +186,16 @@ func (p *editedPolicy) grant(arn, prefix string, rights Rights) {
 // allow extends a statement with the same actions, because the size of a policy is limited, or adds a statement.
 func (p *editedPolicy) allow(actions set, resource string, condition map[string]map[string]set) {
 	for _, s := range p.public {
-		switch equals := s.Condition["StringEquals"]; {
-		case !slices.Equal(s.Action, actions):
+		if !slices.Equal(s.Action, actions) {
+			continue
+		}
+		equals := s.Condition["StringEquals"]
+		onlyExactPrefixes := equals != nil && len(s.Condition) == 1
+		switch {
 		case reflect.DeepEqual(s.Condition, condition):
 			s.Resource = slices.Compact(slices.Sorted(slices.Values(append(s.Resource, resource))))
 			return
-		case condition != nil && equals != nil && len(s.Condition) == 1:
+		case condition != nil && onlyExactPrefixes:
 			equals["s3:prefix"] = append(equals["s3:prefix"], condition["StringEquals"]["s3:prefix"]...)
 			return
 		}

@@ -22,15 +22,16 @@ func (q Question) MayBeAllowed(prefix string) bool {
 
 // holdsForSomeRequest is holds for the question of MayBeAllowed, which knows only the caller and the prefix.
 func (c *condition) holdsForSomeRequest(q *Question, allow bool) bool {
+	requiresPrefix := c.key == "s3:prefix" && c.requiresMatch()
 	switch {
-	case strings.HasPrefix(c.key, "aws:") && slices.Contains(narrowing, c.key):
+	case strings.HasPrefix(c.key, "aws:") && slices.Contains(narrowing, c.key): // known from the caller
 		return c.holdsFor(q.ConditionKeys.Values(c.key), q, allow)
-	case c.key == "s3:prefix" && allow && !c.negated && !c.ifExists && !c.forAll && !c.op.null:
+	case allow && requiresPrefix:
 		return slices.ContainsFunc(c.values, func(p pattern) bool {
 			return len(p.vars) > 0 || mayMatchBelow(p.end+star, q.prefix) // a listing also shows longer names
 		})
 	}
-	return allow
+	return allow // any other condition may hold for an Allow, and may fail for a Deny
 }
 
 // differsByRequest reports whether a pattern has a variable that the caller alone does not determine.

@@ -37,7 +37,8 @@ func (p *Policy) MayAdmitProviders() bool {
 // MayAdmitRoles reports whether a trust policy can let the sessions of roles assume its role.
 func (p *Policy) MayAdmitRoles() bool {
 	return p.mayAllow("sts:AssumeRole", func(who *principals) bool {
-		return who.account || who.has(Role) || who.has(RoleSession)
+		namesRole := who.has(Role) || who.has(RoleSession)
+		return who.account || namesRole
 	})
 }
 
@@ -45,8 +46,10 @@ func (p *Policy) MayAdmitRoles() bool {
 // conditions and denials.
 func (p *Policy) mayAllow(action string, match func(*principals) bool) bool {
 	return slices.ContainsFunc(p.statements, func(s statement) bool {
-		return s.allow && s.hasAction(&Question{Action: action}) != s.notAction &&
-			(s.principals.everybody || match(s.principals))
+		if !s.allow || !s.coversAction(&Question{Action: action}) {
+			return false
+		}
+		return s.principals.everybody || match(s.principals)
 	})
 }
 

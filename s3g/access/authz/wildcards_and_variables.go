@@ -113,6 +113,7 @@ func match(p, s string) bool {
 	if !ok || !wild {
 		return ok && s == ""
 	}
+	// In "a*b*c*d", a must be at the start and d at the end. For b and c, the first occurrence is always the best.
 	last := strings.LastIndex(rest, star)
 	s, ok = cutEnd(s, rest[last+1:])
 	for middle := rest[:max(last, 0)]; ok && middle != ""; {
@@ -126,14 +127,15 @@ func match(p, s string) bool {
 // cutStart returns s without the characters at its start that part, which has no *, matches.
 func cutStart(s, part string) (string, bool) {
 	for part != "" {
-		literal, rest, mark := strings.Cut(part, question)
+		literal, rest, hasQuestionMark := strings.Cut(part, question)
 		after, ok := strings.CutPrefix(s, literal)
-		if !ok || (mark && after == "") {
+		tooShort := hasQuestionMark && after == ""
+		if !ok || tooShort {
 			return s, false
 		}
 		s = after
 		part = rest
-		if mark {
+		if hasQuestionMark { // it matches one character
 			_, n := utf8.DecodeRuneInString(s)
 			s = s[n:]
 		}
@@ -146,6 +148,7 @@ func cutEnd(s, part string) (string, bool) {
 	if !strings.Contains(part, question) {
 		return strings.CutSuffix(s, part)
 	}
+	// A ? matches a character of any width, so the start of the suffix is found by counting characters.
 	at := len(s)
 	for range utf8.RuneCountInString(part) {
 		_, n := utf8.DecodeLastRuneInString(s[:at])
@@ -163,22 +166,28 @@ func cutThrough(s, part string) (string, bool) {
 		_, after, ok := strings.Cut(s, part)
 		return after, ok
 	}
-	places, length := map[string]*big.Int{}, 0 // where each character is in part
+	masks := map[string]*big.Int{} // for each character, bit n is set if it matches position n of part
+	length := 0
 	for ; part != ""; length++ {
 		_, n := utf8.DecodeRuneInString(part)
-		at := cmp.Or(places[part[:n]], new(big.Int))
-		places[part[:n]], part = at.SetBit(at, length, 1), part[n:]
+		char := part[:n]
+		part = part[n:]
+		mask := cmp.Or(masks[char], new(big.Int))
+		masks[char] = mask.SetBit(mask, length, 1)
 	}
-	anywhere := places[question]
+	anyChar := masks[question] // every character matches at these positions
+	for _, mask := range masks {
+		mask.Or(mask, anyChar)
+	}
 	found := new(big.Int)
-	for _, at := range places {
-		at.Or(at, anywhere)
-	}
 	for s != "" {
 		_, n := utf8.DecodeRuneInString(s)
-		at := cmp.Or(places[s[:n]], anywhere)
+		mask := cmp.Or(masks[s[:n]], anyChar)
 		s = s[n:]
-		found.And(found.SetBit(found.Lsh(found, 1), 0, 1), at)
+		// Extend all partial matches, begin a new one, and keep those that this character continues.
+		found.Lsh(found, 1)
+		found.SetBit(found, 0, 1)
+		found.And(found, mask)
 		if found.Bit(length-1) == 1 {
 			return s, true
 		}
