@@ -82,12 +82,12 @@ func (b *Brake) Judge(from forwarded.Client, accessKey string, right bool) {
 	s := senderOf(from.Addr, accessKey)
 	if !right {
 		b.logWrong(from, accessKey, b.countWrong(s))
-	} else if b.isOwner(s) {
+	} else if b.isOwner(s) { // a guesser behind the same address must not slow down the owner
 		return
 	}
-	if line, wait := b.enter(s); line != nil {
+	if queue, wait := b.enter(s); queue != nil {
 		time.Sleep(wait) // a client that closes its half of the connection must not get its answer earlier
-		b.leave(line)
+		b.leave(queue)
 	}
 	if right {
 		b.addOwner(s)
@@ -103,7 +103,7 @@ func (b *Brake) countWrong(s sender) int {
 		g = new(guesses)
 		b.guessers.Add(s.detached(), g)
 	}
-	g.wrong = g.wrong + 1
+	g.wrong++
 	g.last = time.Now()
 	if g.wrong < logFrom || time.Since(g.logged) < logEvery {
 		return 0
@@ -137,6 +137,7 @@ func (b *Brake) isOwner(s sender) bool {
 	defer b.mu.Unlock()
 	_, known := b.owners.Get(s)
 	if g := b.recent(s); known && g != nil {
+		// Each right password excuses a wrong one, because a client may sign only some of its requests wrongly.
 		g.excused = min(g.excused+1, g.wrong)
 	}
 	return known
@@ -148,20 +149,24 @@ func (b *Brake) addOwner(s sender) {
 	b.owners.Add(s.detached(), struct{}{})
 }
 
-// enter takes a place among the waiting requests. line is nil if the sender need not wait, or if no place is free.
-func (b *Brake) enter(s sender) (line *guesses, wait time.Duration) {
+// enter adds a request to the sender's queue. queue is nil if the sender need not wait, or if too many requests wait.
+func (b *Brake) enter(s sender) (queue *guesses, wait time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	g := b.recent(s)
-	if g == nil || g.wrong-g.excused <= freeGuesses || b.waiting == b.maxWaiting {
+	isGuessing := g != nil && g.wrong-g.excused > freeGuesses
+	if !isGuessing || b.waiting == b.maxWaiting {
 		return nil, 0
 	}
-	g.waiting, b.waiting = g.waiting+1, b.waiting+1
+	g.waiting++
+	b.waiting++
+	// The delay grows with the queue, so that guessing in parallel gains little.
 	return g, min(time.Duration(g.waiting)*b.Delay, maxDelay)
 }
 
 func (b *Brake) leave(g *guesses) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	g.waiting, b.waiting = g.waiting-1, b.waiting-1
+	g.waiting--
+	b.waiting--
 }
