@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -53,7 +54,8 @@ func Open(cfg Config, log zerolog.Logger) (s *Sink, err error) {
 	}
 	s = &Sink{cfg: cfg, log: log, transport: authorities.Transport(cfg.Authorities)}
 	if cfg.WebhookURL != "" {
-		if u, err := url.Parse(cfg.WebhookURL); err != nil || (u.Scheme != "http" && u.Scheme != "https") {
+		u, err := url.Parse(cfg.WebhookURL)
+		if err != nil || !slices.Contains([]string{"http", "https"}, u.Scheme) {
 			return nil, errors.New("mini.s3g.audit.webhook.url must begin with http:// or https://")
 		}
 		s.queue = make(chan []byte, maxQueued)
@@ -107,7 +109,10 @@ func (s *Sink) deliver(ctx context.Context, batch []byte) {
 		batch = append(batch, <-s.queue...)
 	}
 	err := s.post(context.WithoutCancel(ctx), batch)
-	for n := 1; err != nil && n < attempts && ctx.Err() == nil; n++ {
+	for n := 1; err != nil && n < attempts; n++ {
+		if ctx.Err() != nil {
+			break
+		}
 		ticks.Sleep(ctx, time.Duration(n)*time.Second)
 		err = s.post(ctx, batch)
 	}
@@ -124,7 +129,7 @@ func (s *Sink) post(ctx context.Context, batch []byte) error {
 		return err
 	}
 	r.Header.Set("Content-Type", "application/x-ndjson")
-	if token := s.cfg.WebhookToken; strings.Contains(token, " ") {
+	if token := s.cfg.WebhookToken; strings.Contains(token, " ") { // it has its own scheme, as in "Basic …"
 		r.Header.Set("Authorization", token)
 	} else if token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
