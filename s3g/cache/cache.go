@@ -142,13 +142,20 @@ func (u *Users[V]) Get(ctx context.Context, name string) (V, error) {
 // and reports whether it did.
 func (u *Users[V]) Outdated(name string) bool {
 	k, ok := u.Known.Get(name)
-	return ok && k.err == nil && !u.now().Before(k.until.Add(missingTTL-foundTTL)) && u.Known.Remove(name)
+	if !ok || k.err != nil {
+		return false
+	}
+	lookedUp := k.until.Add(-foundTTL)
+	if u.now().Sub(lookedUp) < missingTTL { // so that not every wrong signature causes a call of om
+		return false
+	}
+	return u.Known.Remove(name)
 }
 
 // refresh looks up the value for name in om. The time to live starts before the request.
 func (u *Users[V]) refresh(ctx context.Context, name string) (V, error) {
-	name = strings.Clone(name)
-	bytes := 2 * len(name) // the value or the error repeats the name
+	name = strings.Clone(name) // so that the cache does not keep the header of the request in memory
+	bytes := 2 * len(name)     // the value or the error repeats the name
 	asked := u.now()
 	v, err := u.ask(ctx, name)
 	switch {
