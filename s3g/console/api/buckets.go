@@ -54,7 +54,8 @@ type listedBucket struct {
 // properties, such as their sizes.
 func (c *Service) DescribeBuckets(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	all := []listedBucket{}
-	for after, more := "", true; more; {
+	after := ""
+	for more := true; more; {
 		page, next, err := c.Access.ListBuckets(r, on, "", after)
 		if err != nil {
 			return err
@@ -66,9 +67,16 @@ func (c *Service) DescribeBuckets(w http.ResponseWriter, r *request.Request, on 
 			}
 			public := rules.PublicAccess("", r.Budget)
 			all = append(all, listedBucket{
-				b.Name, b.Created, b.Versioning == "Enabled", b.ObjectLock != nil, b.Encryption != nil, public.Any(),
-				b.Usage, cmp.Or(b.History, &client.History{}).Bytes,
-				public.Rights, c.Access.Possible(r, rules, "", askedActions(r)),
+				Name:         b.Name,
+				Created:      b.Created,
+				Versioning:   b.Versioning == "Enabled",
+				ObjectLock:   b.ObjectLock != nil,
+				Encrypted:    b.Encryption != nil,
+				Public:       public.Any(),
+				Usage:        b.Usage,
+				HistoryBytes: cmp.Or(b.History, &client.History{}).Bytes,
+				PublicRights: public.Rights,
+				OwnRights:    c.Access.Possible(r, rules, "", askedActions(r)),
 			})
 			after = b.Name
 		}

@@ -35,7 +35,10 @@ func (c *Service) ListSignInPages(w http.ResponseWriter, r *request.Request, on 
 // leadsToConsole reports whether a redirect URL is that of the console at host.
 func leadsToConsole(redirect, host string) bool {
 	scheme, rest, _ := strings.Cut(redirect, "://")
-	return (scheme == "http" || scheme == "https") && (rest == host+console.Path || rest == host+iam.CallbackPath)
+	if scheme != "http" && scheme != "https" {
+		return false
+	}
+	return rest == host+console.Path || rest == host+iam.CallbackPath
 }
 
 // RedeemSignIn handles POST ?ozone-signin. It exchanges the code of an identity provider for an

@@ -69,6 +69,7 @@ func (c *Service) namesPublicObject(r *request.Request, b authz.Bucket, prefix s
 	return b.PublicByACL(prefix, access.AccessObject(&o), r.Budget), nil
 }
 
+// proposePolicy returns the bucket policy that would give everyone the rights in the parameter "propose" below prefix.
 func (c *Service) proposePolicy(r *request.Request, prefix string) (string, error) {
 	if authz.IsPattern(prefix) { // unlike with mc, a final * belongs to the name
 		return "", s3err.InvalidRequest.With(authz.PatternRefusal)

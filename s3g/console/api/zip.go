@@ -151,8 +151,10 @@ func (c *Service) archiveFolder(r *request.Request, on *request.Resource, a *arc
 	if err := c.Access.Allow(r, on, "s3:ListBucket", client.KeyRef{BucketRef: r.BucketRef()}); err != nil {
 		return err
 	}
-	for options := (client.ListOptions{Prefix: prefix, Limit: request.MaxListKeys, Metadata: true,
-		ExpectedOwner: r.ExpectedOwner(on)}); ; {
+	options := client.ListOptions{
+		Prefix: prefix, Limit: request.MaxListKeys, Metadata: true, ExpectedOwner: r.ExpectedOwner(on),
+	}
+	for {
 		page, err := c.Store.ListObjects(r.Context(), r.BucketRef(), options)
 		if err != nil {
 			return err
@@ -177,7 +179,7 @@ func (c *Service) archiveFolder(r *request.Request, on *request.Resource, a *arc
 func (c *Service) archivedObject(r *request.Request, on *request.Resource, key string) (client.Object, error) {
 	ref := client.KeyRef{BucketRef: r.BucketRef(), Key: key}
 	o, err := c.Store.GetObject(r.Context(), ref, r.ExpectedOwner(on))
-	if storage.Absent(err) {
+	if storage.Absent(err) { // not every caller may learn that the key is missing
 		b, err := c.Access.BucketOf(r, on)
 		if err != nil {
 			return o, err
@@ -239,7 +241,10 @@ func (c *Service) archiveObject(r *request.Request, on *request.Resource, out *z
 func archivedName(key string, size int64) string {
 	parts := strings.Split(key, "/")
 	for i, p := range parts {
-		if p == "." || p == ".." || (p == "" && (i < len(parts)-1 || size > 0)) {
+		isDots := p == "." || p == ".."
+		endsFolder := i == len(parts)-1 && size == 0
+		extraSlash := p == "" && !endsFolder
+		if isDots || extraSlash {
 			parts[i] = "_"
 		}
 	}
