@@ -68,7 +68,8 @@ func (h *History) AddIdle() {
 
 func (h *History) add(now totals) {
 	h.hour.add(now)
-	if h.added++; h.added%int(dayStep/Step) == 0 {
+	h.added++
+	if h.added%int(dayStep/Step) == 0 {
 		h.day.add(now)
 	}
 }
@@ -76,19 +77,17 @@ func (h *History) add(now totals) {
 // add ends a step of the period, with the totals at its end.
 func (p *period) add(now totals) {
 	times := now.since(p.last)
-	l := &p.load
-	for _, v := range []struct {
-		values *[]uint64
-		next   uint64
-	}{
-		{&l.Requests, now.requests - p.last.requests}, {&l.Received, now.received - p.last.received},
-		{&l.Sent, now.sent - p.last.sent},
-		{&l.Median, times.quantile(0.5)}, {&l.Slow, times.quantile(0.99)},
-	} {
-		if *v.values = append(*v.values, v.next); len(*v.values) > p.most {
-			*v.values = slices.Delete(*v.values, 0, 1)
+	push := func(values *[]uint64, next uint64) {
+		*values = append(*values, next)
+		if len(*values) > p.most {
+			*values = slices.Delete(*values, 0, 1)
 		}
 	}
+	push(&p.load.Requests, now.requests-p.last.requests)
+	push(&p.load.Received, now.received-p.last.received)
+	push(&p.load.Sent, now.sent-p.last.sent)
+	push(&p.load.Median, times.quantile(0.5))
+	push(&p.load.Slow, times.quantile(0.99))
 	p.last = now
 }
 
@@ -193,6 +192,7 @@ func (t times) quantile(q float64) uint64 {
 	if len(t) == 0 || t[len(t)-1].count == 0 {
 		return 0
 	}
+	// The counts are cumulative, so the last bucket has all requests.
 	rank := q * float64(t[len(t)-1].count)
 	below := bucket{}
 	for _, b := range t {
