@@ -34,7 +34,9 @@ func (k *Service) CheckDefault(ctx context.Context,
 	switch blocked := strings.Join(rule.Blocked, " "); {
 	case blocked == sse.KindCustomer:
 		e.BlockCustomerKeys = true
-	case blocked != "NONE" && (blocked != "" || rule.Default == nil):
+	case blocked != "" && blocked != "NONE": // only SSE-C can be blocked
+		return e, s3err.MalformedXML
+	case blocked == "" && rule.Default == nil: // the rule is empty
 		return e, s3err.MalformedXML
 	}
 	if rule.Default == nil {
@@ -53,7 +55,7 @@ func (k *Service) CheckDefault(ctx context.Context,
 		}
 		return e, k.canManage()
 	case request.AlgorithmKMS:
-		if k.cfg.KMS != nil { // as MinIO does; a default key that fails later is reported to the operator
+		if k.cfg.KMS != nil { // try the key now, as MinIO does; a later failure is reported to the operator
 			_, err = k.cfg.KMS.Wrap(ctx, e.KeyID, "", sse.NewDataKey())
 			return e, kmsError(err)
 		}

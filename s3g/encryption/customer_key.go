@@ -43,7 +43,7 @@ func (k *Service) customerKey(r *request.Request, prefix string) (*CustomerKey, 
 		return s3err.Argument(strings.ToLower(prefix)+header, request.Text(value), why)
 	}
 	switch {
-	case algorithm == "" && key == "" && sum == "":
+	case algorithm+key+sum == "":
 		return nil, nil
 	case !r.Client.TLS && !k.cfg.CustomerKeysOverHTTP:
 		return nil, s3err.InvalidRequest.With("Requests specifying Server Side Encryption with Customer provided " +
@@ -94,17 +94,19 @@ func (k *Service) ReaderKey(r *request.Request, prefix string, o *client.Object)
 	if err != nil {
 		return nil, err
 	}
-	switch wants := o.Encryption != nil && o.Encryption.Kind == sse.KindCustomer; {
-	case wants && customer == nil:
+	needsKey := o.Encryption != nil && o.Encryption.Kind == sse.KindCustomer
+	switch {
+	case needsKey && customer == nil:
 		return nil, s3err.InvalidRequest.With("The object was stored using a form of Server Side Encryption. " +
 			"The correct parameters must be provided to retrieve the object.")
-	case !wants && customer != nil:
+	case !needsKey && customer != nil:
 		return nil, s3err.InvalidRequest.With("The encryption parameters are not applicable to this object.")
-	case !wants:
+	case !needsKey:
 		return nil, nil
 	case !customer.Is(o.Encryption.CustomerKeyMD5):
 		return nil, s3err.AccessDenied
 	}
+	// The MD5 matches, but only unwrapping the data key proves that this is the right key.
 	_, err = k.DataKey(r.Context(), o.Encryption, customer)
 	return customer, err
 }
@@ -117,14 +119,15 @@ func (k *Service) uploadKey(r *request.Request, up *client.Upload) (*CustomerKey
 		return nil, err
 	}
 	e := up.Encryption
-	switch wants := e != nil && e.Kind == sse.KindCustomer; {
-	case wants && customer == nil:
+	needsKey := e != nil && e.Kind == sse.KindCustomer
+	switch {
+	case needsKey && customer == nil:
 		return nil, s3err.InvalidRequest.With("The multipart upload initiate requested encryption. " +
 			"Subsequent part requests must include the appropriate encryption parameters.")
-	case !wants && customer != nil:
+	case !needsKey && customer != nil:
 		return nil, s3err.InvalidRequest.With("The multipart upload initiate did not request encryption. " +
 			"Please resend the request without sending encryption parameters.")
-	case wants && !customer.Is(e.CustomerKeyMD5):
+	case needsKey && !customer.Is(e.CustomerKeyMD5):
 		return nil, s3err.InvalidRequest.With(
 			"The provided encryption parameters did not match the ones used originally.")
 	}
@@ -135,7 +138,8 @@ func (k *Service) uploadKey(r *request.Request, up *client.Upload) (*CustomerKey
 // that were created with a checksum algorithm need it; for others it is optional.
 func (k *Service) CheckCompleteKey(r *request.Request, up *client.Upload) error {
 	named := up.ChecksumAlgorithm != "" && up.ChecksumAlgorithm != request.DefaultChecksum
-	if up.ID == "" || (!named && r.Header.Get(request.CustomerPrefix+"Algorithm") == "") {
+	needsCheck := named || r.Header.Get(request.CustomerPrefix+"Algorithm") != ""
+	if up.ID == "" || !needsCheck {
 		return nil
 	}
 	_, err := k.uploadKey(r, up)

@@ -96,7 +96,9 @@ func (k *Service) NewEncrypter(ctx context.Context, spec Spec) (*Encrypter, erro
 	s := &Encrypter{key: sse.NewDataKey()}
 	var err error
 	s.meta, err = k.Wrap(ctx, s.key, spec)
-	s.meta.Chunk, s.meta.Overhead, s.meta.Salt = sse.Chunk, sse.Overhead, sse.NewSalt()
+	s.meta.Chunk = sse.Chunk
+	s.meta.Overhead = sse.Overhead
+	s.meta.Salt = sse.NewSalt()
 	return s, err
 }
 
@@ -126,8 +128,8 @@ func (k *Service) Wrap(ctx context.Context, key sse.DataKey, w Spec) (e client.E
 			e.WrappedKey = wrapped.Ciphertext
 			e.KeyID = wrapped.KeyID
 			e.KeyChecksum = wrapped.KeyChecksum
-			if err != nil && ctx.Err() == nil && (w.isDefault || k.cfg.KMS.NeedsOperator(e.KeyID, err)) {
-				k.failed.add(client.DataKey{KeyID: sse.VaultKeyName(e.KeyID), InVault: true}, Reason(err))
+			if err != nil && ctx.Err() == nil {
+				k.noteFailedWrap(w, e.KeyID, err)
 			}
 		} else {
 			e.WrappedKey, e.KeyID, err = k.cfg.ClusterKeys.WrapKMS(w.KeyID, w.context, key)
@@ -135,6 +137,13 @@ func (k *Service) Wrap(ctx context.Context, key sse.DataKey, w Spec) (e client.E
 		}
 	}
 	return e, kmsError(err)
+}
+
+// noteFailedWrap reports a failure of Vault to the operator, unless the client may simply have named a wrong key.
+func (k *Service) noteFailedWrap(spec Spec, keyID string, err error) {
+	if spec.isDefault || k.cfg.KMS.NeedsOperator(keyID, err) {
+		k.failed.add(client.DataKey{KeyID: sse.VaultKeyName(keyID), InVault: true}, Reason(err))
+	}
 }
 
 // kmsError converts a KMS error to the S3 error that AWS returns.
@@ -220,7 +229,8 @@ func randomETag() string {
 // DataKey unwraps the data key of an object or upload.
 func (k *Service) DataKey(ctx context.Context, e *client.Encryption, customer *CustomerKey) (sse.DataKey, error) {
 	key, err := k.unwrap(ctx, e, customer)
-	if err != nil && e.Kind != sse.KindCustomer && ctx.Err() == nil {
+	keyFailed := err != nil && ctx.Err() == nil
+	if keyFailed && e.Kind != sse.KindCustomer { // a customer's wrong key does not concern the operator
 		k.failed.add(e.DataKey(), "") // the next retry finds the reason
 	}
 	return key, err
@@ -267,6 +277,7 @@ func (k *Service) Read(ctx context.Context, o client.Object, customer *CustomerK
 	if err != nil {
 		return nil, err
 	}
+	// Decrypt sees only the parts in the range, so its offsets count from the first of them.
 	open := func(off, n int64) io.ReadCloser { return k.store.ReadObject(ctx, o, found.StoredOffset+off, n) }
 	return sse.Decrypt(open, key, int64(e.Chunk), streams(&o, found.Parts), off-found.Offset, n), nil
 }
@@ -302,7 +313,11 @@ func (k *Service) canManage() error {
 
 // canKMS returns an error if the gateway does not support SSE-KMS.
 func (k *Service) canKMS() error {
-	if k.cfg.KMS == nil && (k.cfg.ClusterKeys == nil || (!k.cfg.StaticKMS && !k.cfg.ClusterKeys.ServesKMS())) {
+	servedByClusterKeys := false
+	if keys := k.cfg.ClusterKeys; keys != nil {
+		servedByClusterKeys = k.cfg.StaticKMS || keys.ServesKMS()
+	}
+	if k.cfg.KMS == nil && !servedByClusterKeys {
 		return s3err.NotImplemented.With("Server-side encryption with aws:kms is not implemented: " +
 			"no KMS is configured. Use AES256, or configure one: see docs/guides/encryption.md.")
 	}

@@ -29,7 +29,10 @@ func (k *Service) WriterEncryption(r *request.Request, on *request.Resource) (Sp
 	if err != nil || !spec.Empty() {
 		return spec, err
 	}
-	if until, ok := k.Plain.Get(r.Bucket); ok && on.Bucket == nil && r.Start.Before(until) {
+	// The cache saves a call of om. If the bucket has been looked up anyway, that is more current.
+	until, cached := k.Plain.Get(r.Bucket)
+	knownPlain := cached && r.Start.Before(until)
+	if knownPlain && on.Bucket == nil {
 		return spec, nil
 	}
 	b, err := k.access.BucketOf(r, on)
@@ -54,16 +57,17 @@ func (k *Service) ReadSpec(r *request.Request) (Spec, error) {
 	if w.Customer, err = k.customerKey(r, request.CustomerPrefix); err != nil {
 		return w, err
 	}
+	supported := w.Algorithm == request.AlgorithmAES || w.Algorithm == request.AlgorithmKMS
+	hasKMSHeaders := r.Header.Get(request.SSEKeyIDHeader) != "" || r.Header.Get(request.SSEContext) != ""
 	switch {
 	case w.Customer != nil && w.Algorithm != "":
 		return w, encryptionArgument(w.Algorithm,
 			"Server Side Encryption with Customer provided key is incompatible with the encryption method specified")
 	case w.Algorithm == request.AlgorithmDSSE:
 		return w, noDualLayer()
-	case w.Algorithm != "" && w.Algorithm != request.AlgorithmAES && w.Algorithm != request.AlgorithmKMS:
+	case w.Algorithm != "" && !supported:
 		return w, encryptionArgument(request.Text(w.Algorithm), "The encryption method specified is not supported")
-	case w.Algorithm != request.AlgorithmKMS &&
-		(r.Header.Get(request.SSEKeyIDHeader) != "" || r.Header.Get(request.SSEContext) != ""):
+	case w.Algorithm != request.AlgorithmKMS && hasKMSHeaders:
 		return w, encryptionArgument(w.Algorithm, "Server Side Encryption with AWS KMS managed key requires HTTP "+
 			"header x-amz-server-side-encryption : aws:kms")
 	case w.Algorithm != request.AlgorithmKMS:
@@ -78,14 +82,25 @@ func (k *Service) ReadSpec(r *request.Request) (Spec, error) {
 // kmsContext returns the encryption context: base64 of a JSON object.
 func kmsContext(h http.Header) (string, error) {
 	v := h.Get(request.SSEContext)
-	raw, err := base64.StdEncoding.DecodeString(v)
-	var keys map[string]string
-	if err != nil || len(v) > request.MaxContext || (v != "" && (json.Unmarshal(raw, &keys) != nil || keys == nil)) {
+	if v == "" {
+		return "", nil
+	}
+	if len(v) > request.MaxContext || !isEncodedStringMap(v) {
 		return "", s3err.Argument(strings.ToLower(request.SSEContext),
 			"", "The header 'x-amz-server-side-encryption-context' shall be Base64-encoded UTF-8 string holding JSON "+
 				"which represents a string-string map")
 	}
 	return v, nil
+}
+
+// isEncodedStringMap reports whether text is base64 of a JSON object whose values are strings.
+func isEncodedStringMap(text string) bool {
+	raw, err := base64.StdEncoding.DecodeString(text)
+	if err != nil {
+		return false
+	}
+	var object map[string]string
+	return json.Unmarshal(raw, &object) == nil && object != nil // null decodes without an error
 }
 
 func encryptionArgument(value, why string) error {

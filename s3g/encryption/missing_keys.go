@@ -38,6 +38,7 @@ type failedKey struct {
 
 func isFailedWrite(entry client.DataKey) bool { return entry.InVault && entry.Wrapped == nil }
 
+// add records a failure, for up to maxFailedKeys keys. An empty reason keeps the one that is already known.
 func (f *failedKeys) add(key client.DataKey, reason string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -65,6 +66,7 @@ func (f *failedKeys) remove(id string) {
 	delete(f.byID, id)
 }
 
+// all returns the failed keys. It first forgets those of failed writes that nobody has repeated for a while.
 func (f *failedKeys) all() map[string]client.DataKey {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -138,9 +140,15 @@ func (k *Service) retry(ctx context.Context, key client.DataKey) error {
 
 // watchVault encrypts with each default key until ctx ends, so that an idle gateway also notices a failure.
 func (k *Service) watchVault(ctx context.Context) {
-	for running := k.cfg.KMS != nil; running; running = ticks.Sleep(ctx, tryVaultEvery) {
+	if k.cfg.KMS == nil {
+		return
+	}
+	for {
 		for _, spec := range k.defaultKeys(ctx) {
 			_, _ = k.Wrap(ctx, sse.NewDataKey(), spec) // Wrap records a failure
+		}
+		if !ticks.Sleep(ctx, tryVaultEvery) {
+			return
 		}
 	}
 }
@@ -149,7 +157,8 @@ func (k *Service) watchVault(ctx context.Context) {
 func (k *Service) defaultKeys(ctx context.Context) []Spec {
 	specs := []Spec{{Algorithm: request.AlgorithmKMS}}
 	seen := map[string]bool{}
-	for next := (client.ListBucketsOptions{Limit: 1000}); ; {
+	next := client.ListBucketsOptions{Limit: 1000}
+	for {
 		page, more, err := k.store.ListBuckets(ctx, next)
 		for _, b := range page {
 			if spec := DefaultEncryption(b); spec.Algorithm == request.AlgorithmKMS && !seen[spec.KeyID] {
@@ -176,6 +185,7 @@ func (k *Service) forgetUnneededKeys(ctx context.Context) {
 				k.failed.remove(id)
 			}
 		}
+		// Resting in proportion keeps the searches a small part of om's work, however large the store is.
 		pause = min(lookEvery+searchRest*time.Since(began), time.Hour)
 	}
 }

@@ -22,6 +22,7 @@ func (m MasterKeys) Rewrapper() client.Rewrapper {
 		if m.KMS == nil {
 			return old, unusable(old, errNoVault)
 		}
+		// Once the newest version of a key is known, data keys that already use it need no call of Vault.
 		if checksum, _ := newestInVault.Load(old.KeyID); checksum == old.KeyChecksum {
 			return old, nil
 		}
@@ -41,6 +42,7 @@ func unusable(key client.DataKey, err error) error {
 		client.ErrUnusableKey, key.KeyID, Reason(err))
 }
 
+// rewrapWithClusterKey wraps a data key with the current cluster key. It returns old if that key has wrapped it.
 func (m MasterKeys) rewrapWithClusterKey(old client.DataKey) (client.DataKey, error) {
 	plain, err := m.ClusterKeys.Open(old.Kind, old.KeyID, old.Context, old.Wrapped)
 	if err != nil {
