@@ -41,6 +41,8 @@ func newStream(key DataKey, salt []byte) *stream {
 	return &stream{aead: derived(key[:], salt, streamInfo)}
 }
 
+// setNonce returns the nonce of a chunk: a byte that marks the last chunk, three zeros, and the index. So chunks can
+// be neither reordered nor cut off at the end.
 func (s *stream) setNonce(index int64, last bool) []byte {
 	s.nonce = [12]byte{}
 	if last {

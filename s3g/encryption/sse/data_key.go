@@ -67,6 +67,7 @@ func derived(master, salt []byte, info string) cipher.AEAD {
 func Wrap(master []byte, kind, keyID string, key DataKey) []byte {
 	salt := NewSalt()
 	aead := derived(master, salt, wrapInfo)
+	// The result begins with the salt. The derived key is used only once, so the nonce can be zero.
 	return aead.Seal(salt, make([]byte, aead.NonceSize()), key[:], wrapContext(kind, keyID))
 }
 
@@ -76,6 +77,7 @@ func Unwrap(master []byte, kind, keyID string, wrapped []byte) (key DataKey, err
 		return key, ErrWrongKey
 	}
 	aead := derived(master, wrapped[:SaltSize], wrapInfo)
+	// The nonce is zero, because each salt gives another key.
 	plain, err := aead.Open(nil, make([]byte, aead.NonceSize()), wrapped[SaltSize:], wrapContext(kind, keyID))
 	if err != nil {
 		return key, ErrWrongKey

@@ -100,6 +100,7 @@ func (d *Decrypter) next() ([]byte, error) {
 	begin := d.index * d.chunk
 	size := min(d.chunk, p.Size-begin)
 	if int64(cap(d.buf)) < size+Overhead {
+		// Allocate for the following chunks too, but not a whole chunk for a small object.
 		d.buf = make([]byte, min(d.chunk, max(size, d.left))+Overhead)
 	}
 	stored := d.buf[:size+Overhead]
@@ -108,13 +109,15 @@ func (d *Decrypter) next() ([]byte, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	plain, err := d.stream.open(stored, d.index, begin+size == p.Size)
+	lastOfPart := begin+size == p.Size
+	plain, err := d.stream.open(stored, d.index, lastOfPart)
 	if err != nil {
 		return nil, err
 	}
+	// The requested range may begin and end within a chunk.
 	plain = plain[d.skip:]
 	plain = plain[:min(int64(len(plain)), d.left)]
-	d.index = d.index + 1
+	d.index++
 	d.skip = 0
 	d.left -= int64(len(plain))
 	return plain, nil

@@ -36,7 +36,7 @@ func (e *Encrypter) Read(p []byte) (int, error) {
 		if e.err != nil {
 			return 0, e.err
 		}
-		if n := min(e.have, Chunk) + Overhead; len(p) >= n {
+		if n := min(e.have, Chunk) + Overhead; len(p) >= n { // the chunk fits into p, which saves a copy
 			e.seal(p[:0])
 			return n, nil
 		}
@@ -62,8 +62,12 @@ func (e *Encrypter) seal(dst []byte) []byte {
 // fill reads until plain holds a chunk and one more byte, or everything that is left. It returns
 // io.EOF if nothing is left.
 func (e *Encrypter) fill() error {
-	for empty := 0; !e.ended && e.have <= Chunk; {
+	const maxEmptyReads = 100 // as in bufio
+	empty := 0
+	// The additional byte shows that the chunk is not the last one, which gets another nonce.
+	for !e.ended && e.have <= Chunk {
 		if e.have == len(e.plain) {
+			// The buffer grows in steps, so that a small object does not allocate a whole chunk.
 			grown := make([]byte, min(max(4*len(e.plain), 8<<10), Chunk+1))
 			copy(grown, e.plain)
 			e.plain = grown
@@ -78,7 +82,8 @@ func (e *Encrypter) fill() error {
 		case n > 0:
 			empty = 0
 		default:
-			if empty++; empty == 100 {
+			empty++
+			if empty == maxEmptyReads {
 				return io.ErrNoProgress
 			}
 		}

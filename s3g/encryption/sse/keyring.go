@@ -58,11 +58,12 @@ func ParseKeyring(text []byte) (*Keyring, error) {
 		value, sum, hasSum := strings.Cut(value, ":")
 		key, err := base64.StdEncoding.DecodeString(strings.TrimSpace(value))
 		id = strings.TrimSpace(id)
+		badIDLength := id == "" || len(id) > maxKeyID
 		switch {
 		case hasSum && sum != keyChecksum(id, key):
 			return nil, fmt.Errorf("sse: line %d is damaged: the id and the key do not match their checksum; "+
 				"put back a good copy of the keys", i+1)
-		case id == "" || len(id) > maxKeyID || strings.ContainsAny(id, " \t"):
+		case badIDLength || strings.ContainsAny(id, " \t"):
 			return nil, fmt.Errorf("sse: line %d: want id:key, with an id of 1 to %d characters", i+1, maxKeyID)
 		case err != nil || len(key) != KeySize:
 			return nil, fmt.Errorf("sse: line %d: the key is not base64 of %d bytes", i+1, KeySize)
@@ -180,7 +181,7 @@ func (k *Keyring) unwrap(kind, id, encryptionContext string, wrapped []byte) (ke
 	if first == nil {
 		return key, fmt.Errorf("%w: %q", ErrUnknownKey, id)
 	}
-	authenticated := name
+	authenticated := name // the same additional data as in Wrap and WrapKMS
 	if kind == KindKMS {
 		authenticated += " " + encryptionContext
 	}

@@ -61,7 +61,7 @@ const idleConnections = 32
 // NewVault checks the configuration. It does not call Vault.
 func NewVault(cfg VaultConfig) (*Vault, error) {
 	base, err := url.Parse(cfg.Address)
-	if err != nil || base.Host == "" || (base.Scheme != "http" && base.Scheme != "https") {
+	if err != nil || !isWebURL(base) {
 		return nil, errors.New("sse: the address of Vault is not a URL")
 	}
 	if cfg.TokenFile == "" {
@@ -74,6 +74,11 @@ func NewVault(cfg VaultConfig) (*Vault, error) {
 	transport.MaxIdleConnsPerHost = idleConnections
 	client := &http.Client{Timeout: vaultTimeout, Transport: transport}
 	return &Vault{cfg: cfg, base: base, http: client}, nil
+}
+
+func isWebURL(u *url.URL) bool {
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	return isHTTP && u.Host != ""
 }
 
 // keyName matches names that are valid for keys in Vault and in the path of a URL.
@@ -99,11 +104,13 @@ const wrapAttempts = 3
 func (v *Vault) Wrap(ctx context.Context, keyID, encryptionContext string, key DataKey) (w VaultWrapped, err error) {
 	w.KeyID = cmp.Or(keyID, v.cfg.Key)
 	before, _ := v.checksums.Load(VaultKeyName(w.KeyID))
+	// The checksum needs a call of its own, and the key may be rotated in between. So the encryption is repeated
+	// until the checksum after it equals the last one that was seen before it.
 	for range wrapAttempts {
 		if w.Ciphertext, err = v.encrypt(ctx, w.KeyID, encryptionContext, key); err != nil {
 			return w, err
 		}
-		v.checksums.LoadOrStore(VaultKeyName(w.KeyID), "")
+		v.checksums.LoadOrStore(VaultKeyName(w.KeyID), "") // tells NeedsOperator that the key has worked
 		if w.KeyChecksum, err = v.checksum(ctx, w.KeyID); err != nil || w.KeyChecksum == before {
 			return w, err
 		}

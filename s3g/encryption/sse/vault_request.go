@@ -46,7 +46,7 @@ func (v *Vault) send(ctx context.Context, method, path string, body, answer any)
 		return fmt.Errorf("sse: Vault: %w", err)
 	}
 	defer func() { _ = resp.Body.Close() }()
-	if resp.TLS != nil {
+	if resp.TLS != nil { // so that Expiring can warn before the certificate ends
 		v.certificate.Store(resp.TLS.PeerCertificates[0])
 	}
 	decoder := json.NewDecoder(io.LimitReader(resp.Body, maxResponse))

@@ -32,7 +32,7 @@ func (v *Vault) KeepToken(ctx context.Context) {
 	var state tokenState
 	var due time.Time
 	for running := true; running; running = ticks.Sleep(ctx, readTokenEvery) {
-		if token, _ := v.readToken(); token != known { // the renewal has the same error
+		if token, _ := v.readToken(); token != known { // renewToken reports an unreadable file
 			known = token
 			state = tokenState{}
 		} else if time.Now().Before(due) {
@@ -87,7 +87,9 @@ func (v *Vault) Expiring(now time.Time) (warnings []string) {
 	if tokenEnds {
 		warnings = append(warnings, "the token in "+v.cfg.TokenFile+" expires at "+token.ends.UTC().Format(layout))
 	}
-	if token.err != nil && (tokenEnds || errors.Is(token.err, ErrKMSDenied)) {
+	// Other failures of a renewal may pass before they matter.
+	serious := tokenEnds || errors.Is(token.err, ErrKMSDenied)
+	if token.err != nil && serious {
 		warnings = append(warnings, "the token cannot be renewed: "+strings.TrimPrefix(token.err.Error(), "sse: "))
 	}
 	if c := v.certificate.Load(); c != nil && endsSoon(now, c.NotAfter, c.NotAfter.Sub(c.NotBefore)) {
