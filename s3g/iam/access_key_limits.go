@@ -26,7 +26,9 @@ func (d AccessKeyDetails) expired(now time.Time) bool {
 
 // covers reports whether other has the limits of d: the same policy, and an expiry that is not later.
 func (d AccessKeyDetails) covers(other AccessKeyDetails) bool {
-	return (d.Policy == "" || d.Policy == other.Policy) && (d.Expires.IsZero() || other.expired(d.Expires))
+	keepsPolicy := d.Policy == "" || d.Policy == other.Policy
+	keepsExpiry := d.Expires.IsZero() || other.expired(d.Expires)
+	return keepsPolicy && keepsExpiry
 }
 
 func beyondAccessKey() error {
@@ -37,9 +39,12 @@ func beyondAccessKey() error {
 // checkOwnAccessKeys refuses a change that gives the caller's user an access key without the limits of the caller's.
 func (c *Caller) checkOwnAccessKeys(tx *Tx) error {
 	for _, u := range tx.changed {
+		if u.ID != c.ID {
+			continue
+		}
 		for _, k := range u.AccessKeys {
 			details := u.AccessKeyDetails[k.ID]
-			if u.ID == c.ID && !c.accessKey.covers(details) && tx.widens(k, details) {
+			if !c.accessKey.covers(details) && tx.widens(k, details) {
 				return beyondAccessKey()
 			}
 		}
@@ -55,5 +60,10 @@ func (s *State) widens(k client.AccessKey, details AccessKeyDetails) bool {
 		return true
 	}
 	old := owner.key(k.ID)
-	return k.Secret != old.Secret || (old.Inactive && !k.Inactive) || !owner.AccessKeyDetails[k.ID].covers(details)
+	if k.Secret != old.Secret {
+		return true
+	}
+	reactivated := old.Inactive && !k.Inactive
+	lostLimit := !owner.AccessKeyDetails[k.ID].covers(details)
+	return reactivated || lostLimit
 }

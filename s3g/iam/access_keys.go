@@ -32,8 +32,8 @@ func shownDetails(d AccessKeyDetails) fields {
 }
 
 func createAccessKey(c *call) (fields, error) {
-	// An access key of root is that of another administrator.
-	if name, err := c.nameOf(User); err == nil && c.IsRoot(name) && !c.Open && !c.Caller.isRoot() {
+	// A key of root has all rights, so another caller needs the right to make a user an administrator.
+	if c.addsKeyToRootAsOther() {
 		c.Form.Set("PolicyArn", AdministratorAccess)
 		if err := c.authorize("iam:AttachUserPolicy", c.resource("iam:AttachUserPolicy")); err != nil {
 			return nil, err
@@ -49,7 +49,7 @@ func createAccessKey(c *call) (fields, error) {
 	err = c.change(User, func(tx *Tx, u *Identity) error {
 		if details != (AccessKeyDetails{}) {
 			u.AccessKeyDetails[key.ID] = details
-		} else if u.plainKeys() >= maxKeys {
+		} else if u.plainKeys() >= maxKeys { // AWS's limit; MinIO has none for keys with details
 			return limitExceeded("AccessKeysPerUser", maxKeys)
 		}
 		key.Created = tx.Now
@@ -64,9 +64,19 @@ func createAccessKey(c *call) (fields, error) {
 	return fields{{"AccessKey", shown}}, nil
 }
 
+// addsKeyToRootAsOther reports whether, in secure mode, the request names root but its caller is not root.
+func (c *call) addsKeyToRootAsOther() bool {
+	name, err := c.nameOf(User)
+	if err != nil || !c.IsRoot(name) {
+		return false
+	}
+	return !c.Open && !c.Caller.isRoot()
+}
+
 // requestedDetails reads the parameters that the console adds to CreateAccessKey.
 func (c *call) requestedDetails() (AccessKeyDetails, error) {
-	const maxName, maxPolicy = 256, 4096 // bytes
+	const maxName = 256    // bytes
+	const maxPolicy = 4096 // bytes
 	d := AccessKeyDetails{Name: c.Form.Get("Name"), Policy: c.Form.Get("Policy")}
 	if len(d.Name) > maxName || len(d.Policy) > maxPolicy {
 		return d, invalid("The name of an access key can have %d bytes, and its policy %d.", maxName, maxPolicy)
@@ -123,7 +133,8 @@ func (s *Service) AddAccessKey(ctx context.Context, user string, k client.Access
 			return err
 		}
 		u = u.edit()
-		if u.key(k.ID) != nil || k.ID == user || s.IsRoot(k.ID) {
+		userHasKey := u.key(k.ID) != nil || k.ID == user // the name of a user is an access key too
+		if userHasKey || s.IsRoot(k.ID) {
 			return alreadyExists("Access key", k.ID)
 		}
 		k.Created = tx.Now
@@ -166,7 +177,12 @@ func (s *State) ExpiringAccessKeys(now time.Time) []ExpiringAccessKey {
 		for _, k := range u.AccessKeys {
 			end := u.AccessKeyDetails[k.ID].Expires
 			used := !k.Inactive && !u.Disabled
-			if used && !end.IsZero() && end.Sub(now).Abs() < expiresSoon && end.Sub(k.Created) >= lasting {
+			if !used || end.IsZero() {
+				continue
+			}
+			nearExpiry := end.Sub(now).Abs() < expiresSoon
+			longLived := end.Sub(k.Created) >= lasting
+			if nearExpiry && longLived {
 				all = append(all, ExpiringAccessKey{k.ID, u.Name, end})
 			}
 		}
@@ -249,6 +265,7 @@ func deleteAccessKey(c *call, u *Identity) (fields, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The key that is the user's own name is not in the document: om keeps its secret in the row of the user.
 	if ok && c.Form.Get("AccessKeyId") == own.ID {
 		return nil, c.dir.changeUserRow(c.ctx, func() error { return c.dir.store.RevokeSecret(c.ctx, u.Name) })
 	}

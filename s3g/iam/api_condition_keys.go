@@ -88,12 +88,13 @@ func (p parameters) value(name string, used bool) []string {
 // boundary returns the permissions boundary that the request sets. If the request changes the
 // policies of a user or role, or deletes its boundary, it returns the existing boundary.
 func (p parameters) boundary() []string {
-	kind := User
+	var kind Kind
 	switch p.action {
 	case "iam:CreateUser", "iam:CreateRole", "iam:PutUserPermissionsBoundary", "iam:PutRolePermissionsBoundary":
 		return p.value("PermissionsBoundary", true)
 	case "iam:AttachUserPolicy", "iam:DetachUserPolicy", "iam:PutUserPolicy", "iam:DeleteUserPolicy",
 		"iam:DeleteUserPermissionsBoundary":
+		kind = User
 	case "iam:AttachRolePolicy", "iam:DetachRolePolicy", "iam:PutRolePolicy", "iam:DeleteRolePolicy",
 		"iam:DeleteRolePermissionsBoundary":
 		kind = Role
@@ -110,7 +111,7 @@ func (p parameters) boundary() []string {
 // tagKeys returns the keys of the tags that the request sets or removes, as they are stored: IAM ignores their case.
 func (p parameters) tagKeys() (keys []string) {
 	if strings.HasPrefix(p.action, "iam:Untag") {
-		keys = p.c.members("TagKeys", "")
+		keys = p.c.listParameter("TagKeys", "")
 	}
 	for _, t := range p.tags() {
 		keys = append(keys, t.Key)

@@ -62,6 +62,7 @@ func listAttachedPolicies(c *call, i *Identity) (fields, error) {
 	return c.page("AttachedPolicies", items)
 }
 
+// putInline returns the operation that sets an inline policy. The limit is for all inline policies of an identity.
 func putInline(kind Kind) operation {
 	return func(c *call) (fields, error) {
 		name, err := c.name("PolicyName", maxPolicyName)

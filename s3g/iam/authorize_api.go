@@ -28,8 +28,11 @@ func (s *Service) Authorize(ctx context.Context, r *Request, action, alias, reso
 // Possible reports whether the caller may perhaps perform an action, depending on the resource. The parameters are
 // as in Authorize.
 func (s *Service) Possible(r *Request, action, alias string) bool {
-	if r.Open || r.Caller == nil || r.Caller.ofUserSession() {
-		return r.Open
+	if r.Open {
+		return true
+	}
+	if r.Caller == nil || r.Caller.ofUserSession() {
+		return false
 	}
 	q := authz.Question{Principal: r.Caller.Principal, Action: action, Alias: alias}
 	return q.Possible()
@@ -60,8 +63,12 @@ func (c *call) question(action, resource string) *authz.Question {
 
 // ownKeys reports whether an action concerns only the caller and its access keys.
 func (c *call) ownKeys(action string) bool {
+	if !c.own || !aboutCaller(action) {
+		return false
+	}
 	name := c.Form.Get("UserName")
-	return c.own && aboutCaller(action) && c.Caller.User != "" && (name == "" || name == c.Caller.User)
+	meansCaller := name == "" || name == c.Caller.User
+	return c.Caller.User != "" && meansCaller
 }
 
 // aboutCaller reports whether an action is about the caller if the request names no user.
@@ -96,10 +103,13 @@ func (c *call) decided(q *authz.Question, d authz.Decision) error {
 // that the operation does not use. Otherwise, the caller could add a parameter to get a decision
 // about another resource.
 func (c *call) resource(action string) string {
+	// The name of an action tells the kind of its resource. The order matters: AddUserToGroup is about the group,
+	// and AttachUserPolicy about the user.
 	has := func(part string) bool { return strings.Contains(action, part) }
 	switch {
 	case action == "iam:ListUsers", action == "iam:ListGroups", action == "iam:ListRoles", action == "iam:ListPolicies",
 		action == "iam:ListOpenIDConnectProviders":
+		return arnPrefix + "*"
 	case action == "iam:GetAccessKeyLastUsed":
 		if u, _ := c.state.userOfKey(c.Form.Get("AccessKeyId")); u != nil {
 			return u.ARN()
@@ -160,19 +170,23 @@ func simulatePrincipalPolicy(c *call) (fields, error) {
 	if err != nil {
 		return nil, err
 	}
-	resources := c.members("ResourceArns", "")
+	resources := c.listParameter("ResourceArns", "")
 	if len(resources) == 0 {
 		resources = []string{"*"}
 	}
 	context := map[string][]string{}
-	for i, key := range c.members("ContextEntries", ".ContextKeyName") {
-		context[strings.ToLower(key)] = c.members("ContextEntries.member."+strconv.Itoa(i+1)+".ContextKeyValues", "")
+	for i, key := range c.listParameter("ContextEntries", ".ContextKeyName") {
+		entry := "ContextEntries.member." + strconv.Itoa(i+1)
+		context[strings.ToLower(key)] = c.listParameter(entry+".ContextKeyValues", "")
 	}
-	actions := c.members("ActionNames", "")
-	const maxAction, maxResource = 128, 2048 // as on AWS; each result repeats both
+	actions := c.listParameter("ActionNames", "")
+	// These are AWS's limits. Each result repeats both texts.
+	const maxAction = 128
+	const maxResource = 2048
 	if anyLonger(actions, maxAction) || anyLonger(resources, maxResource) {
 		return nil, invalid("An action name can have %d characters, and a resource ARN %d.", maxAction, maxResource)
 	}
+	// There is one result for each pair of an action and a resource.
 	return c.pageOf("EvaluationResults", len(actions)*len(resources), func(i int) fields {
 		action := actions[i/len(resources)]
 		arn := resources[i%len(resources)]

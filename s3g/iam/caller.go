@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -45,7 +44,8 @@ func (c *Caller) Holder() string {
 
 // ofUserSession reports whether the credentials are those of a session of a user. They are not valid for IAM.
 func (c *Caller) ofUserSession() bool {
-	return (c.Temporary && strings.HasPrefix(c.ARN, arnPrefix)) || c.isFederated()
+	keepsUserARN := c.Temporary && strings.HasPrefix(c.ARN, arnPrefix) // other sessions get an ARN of STS
+	return keepsUserARN || c.isFederated()
 }
 
 func (c *Caller) isFederated() bool { return strings.Contains(c.ARN, ":federated-user/") }
@@ -85,8 +85,9 @@ func OpenCaller(accessKey string) *Caller {
 // credential that om returned for the key. It may come from a cache.
 func (s *State) withKey(c client.Credential, accessKey string, now time.Time) *Caller {
 	u := s.Identity(User, c.User)
+	withoutDocument := u == nil && c.IAMVersion == 0 // a user of "ozone s3" whom IAM has never changed
 	switch {
-	case u == nil && accessKey == c.User && c.IAMVersion == 0:
+	case withoutDocument && accessKey == c.User:
 		return OpenCaller(c.User)
 	case u == nil, u.Disabled: // deleted, or disabled
 		return nil
@@ -101,9 +102,9 @@ func (s *State) withKey(c client.Credential, accessKey string, now time.Time) *C
 	case details.covers(AccessKeyDetails{}): // no limits
 		return s.caller(u)
 	}
-	caller := *s.caller(u)
+	caller := *s.caller(u) // a copy, because the user's other keys share the original
 	caller.accessKey = details
-	if details.parsed == nil {
+	if details.parsed == nil { // only an expiry, no policy
 		return &caller
 	}
 	policies := []authz.Attached{{Name: "of the access key", Policy: details.parsed}}
@@ -112,7 +113,8 @@ func (s *State) withKey(c client.Credential, accessKey string, now time.Time) *C
 
 // limited returns a copy of c with another limit.
 func (c *Caller) limited(by authz.Limit) *Caller {
-	limited, p := *c, *c.principal()
+	limited := *c
+	p := *c.principal()
 	p.Limits = append(slices.Clone(p.Limits), by)
 	limited.Principal = &p
 	return &limited
@@ -138,6 +140,7 @@ func (d *Directory) Caller(ctx context.Context, name string) (*Caller, error) {
 	return d.callerOf(ctx, s, name)
 }
 
+// callerOf returns the caller with an ARN, which may also be that of a user without a document.
 func (d *Directory) callerOf(ctx context.Context, s *State, arn string) (*Caller, error) {
 	for _, i := range s.identities {
 		if i.ARN() == arn {
@@ -145,7 +148,7 @@ func (d *Directory) callerOf(ctx context.Context, s *State, arn string) (*Caller
 		}
 	}
 	name, ok := strings.CutPrefix(arn, arnPrefix+"user/")
-	if !ok || s.Identity(User, name) != nil { // another path
+	if !ok || s.Identity(User, name) != nil { // a user with that name but another path is not meant
 		return nil, noSuchEntity("identity", arn)
 	}
 	if _, err := d.Find(ctx, s, User, name); err != nil {
@@ -239,7 +242,7 @@ func (s *State) caller(i *Identity) *Caller {
 
 // policiesOf returns the identity policies of a user or role, with those of the user's groups.
 func (s *State) policiesOf(i *Identity) []authz.Attached {
-	all := i.inline[:len(i.inline):len(i.inline)]
+	all := slices.Clip(i.inline) // so that append does not write into the shared array
 	for _, arn := range i.Attached {
 		all = append(all, s.attached(arn))
 	}
@@ -268,7 +271,8 @@ func (s *State) session(base *Caller, t *token) *Caller {
 	if t.Limited {
 		base = base.limited(s.limitOf(t))
 	}
-	c, p := *base, *base.principal()
+	c := *base
+	p := *base.principal()
 	c.Principal = &p
 	c.Temporary = true
 	c.WebIdentity = t.WebIdentity
@@ -277,7 +281,7 @@ func (s *State) session(base *Caller, t *token) *Caller {
 	c.keyProof = t.Proof
 	c.ConditionKeys = base.copyKeys()
 	c.ConditionKeys["aws:tokenissuetime"] = []string{time.Unix(t.Issued, 0).UTC().Format(time.RFC3339)}
-	c.ConditionKeys["aws:multifactorauthpresent"] = []string{strconv.FormatBool(false)}
+	c.ConditionKeys["aws:multifactorauthpresent"] = []string{"false"}
 	for _, tag := range t.Tags {
 		c.ConditionKeys["aws:principaltag/"+strings.ToLower(tag.Key)] = []string{tag.Value}
 	}
@@ -302,6 +306,7 @@ func (s *State) session(base *Caller, t *token) *Caller {
 		return &c
 	}
 	c.ConditionKeys["aws:userid"] = []string{c.ID}
+	// The session is a principal of its own, and policies that name its user or role name only its parent.
 	p.Parents = append(slices.Clone(p.Parents), p.Entities...)
 	p.Entities = []authz.Entity{entityOf(c.ARN), {Kind: authz.ID, Name: c.ID}}
 	p.Name = c.ARN

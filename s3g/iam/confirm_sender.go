@@ -36,15 +36,18 @@ func callerIn(ctx context.Context) *Caller {
 // because that change may replace the sender's own secret or rights.
 func confirmSender(ctx context.Context) error {
 	c, _ := ctx.Value(requestKey{}).(*call)
-	if c == nil || c.Secret == "" || c.hasChanged {
+	isSigned := c != nil && c.Secret != ""
+	if !isSigned || c.hasChanged {
 		return nil
 	}
+	// The zero time skips the expiry of a session, which has to be valid only at the start of a request.
 	caller, secret, err := c.authenticate(ctx, c.storedCredential, c.AccessKey, c.Token, time.Time{})
 	var unavailable *ozerr.Error
 	if errors.As(err, &unavailable) && !errors.Is(err, ozerr.UserNotFound) {
 		return err
 	}
-	if err != nil || secret != c.Secret || caller.ID != c.Caller.ID {
+	sameSecret := err == nil && secret == c.Secret
+	if !sameSecret || caller.ID != c.Caller.ID {
 		return accessDenied("The credentials of the request have been revoked.")
 	}
 	c.Caller = caller

@@ -68,20 +68,24 @@ func (d *Directory) State(ctx context.Context, atLeast uint64) (*State, error) {
 		return s, nil
 	}
 	usable := age < maxAge && s.version >= atLeast
-	if usable && !d.refreshing.TryLock() { // another request refreshes it
-		return s, nil
-	} else if !usable {
+	if !usable {
 		d.refreshing.Lock()
+	} else if !d.refreshing.TryLock() { // another request refreshes it
+		return s, nil
 	}
 	defer d.refreshing.Unlock()
-	if now := d.state.Load(); now != s && now.version >= atLeast && arrived.Sub(now.read) < refreshAfter {
-		return now, nil
+	// Another request may have refreshed the state before this one got the lock.
+	latest := d.state.Load()
+	recentEnough := latest.version >= atLeast && arrived.Sub(latest.read) < refreshAfter
+	if latest != s && recentEnough {
+		return latest, nil
 	}
 	if usable {
 		s, _ = d.refreshBriefly(ctx) // after an error, the old state is good enough
 		return s, nil
 	}
-	if last := d.failure.Load(); last != failure { // those who have waited together fail together
+	// A refresh has failed while this request waited. Sharing that error saves each waiter a timeout of its own.
+	if last := d.failure.Load(); last != failure {
 		return s, *last
 	}
 	fresh, err := d.refresh(context.WithoutCancel(ctx)) // waits for a slow om, but not for a silent one
@@ -116,7 +120,9 @@ func (d *Directory) refresh(ctx context.Context) (*State, error) {
 func (d *Directory) readAfter(ctx context.Context, old *State) (*State, error) {
 	asked := d.now()
 	changes, err := d.store.IAM(ctx, old.version)
-	if err == nil && changes.Recovery != old.recovery && !changes.Complete {
+	// After a recovery of om, its versions no longer continue the old ones, so everything is read again.
+	recovered := err == nil && changes.Recovery != old.recovery
+	if recovered && !changes.Complete {
 		changes, err = d.store.IAM(ctx, 0)
 	}
 	if err != nil {
@@ -165,6 +171,7 @@ func (d *Directory) Update(ctx context.Context, change func(tx *Tx) error) error
 		if errors.Is(err, ozerr.PreconditionFailed) {
 			continue
 		}
+		// Even after an error, such as a timeout, om may have stored the change.
 		noteChange(ctx)
 		d.changed()
 		if err == nil {
@@ -189,6 +196,7 @@ func (tx *Tx) PutIdentity(i *Identity) {
 		isEmpty := details == AccessKeyDetails{} // the entry would take bytes that a full document does not have
 		return isEmpty || i.key(id) == nil
 	})
+	// The user's own name is an access key too, although AccessKeys does not list it.
 	maps.DeleteFunc(i.LastUsed, func(id string, _ time.Time) bool { return id != i.Name && i.key(id) == nil })
 	if old := tx.Identity(i.Kind, i.Name); old != nil && i.Kind == User {
 		i.Reactivated = i.reactivatedAfter(old, tx.Now)

@@ -59,7 +59,7 @@ type Identity struct {
 	AccessKeys       []client.AccessKey          `json:"-"`                    // of a user
 	AccessKeyDetails map[string]AccessKeyDetails `json:"KeyDetails,omitempty"` // of some keys, by id
 	// Disabled means for a user that requests with any of its access keys are refused, and for a group
-	// that its members are denied everything. MinIO has this status, but not AWS.
+	// that its users are denied everything. MinIO has this status, but not AWS.
 	Disabled bool `json:",omitempty"`
 	// OfRoot means that the user holds the additional access keys of root. It is disabled when root has another name.
 	OfRoot bool `json:",omitempty"`
@@ -169,12 +169,16 @@ func (i *Identity) edit() *Identity {
 	return &c
 }
 
-// reactivatedAfter returns the value of Reactivated for an identity that replaces old.
+// reactivatedAfter returns when each access key was last enabled again, for an identity that replaces old.
 func (i *Identity) reactivatedAfter(old *Identity, now time.Time) map[string]time.Time {
 	times := map[string]time.Time{}
-	for _, k := range append([]client.AccessKey{{ID: i.Name}}, i.AccessKeys...) {
+	userEnabled := old.Disabled && !i.Disabled
+	keys := append([]client.AccessKey{{ID: i.Name}}, i.AccessKeys...) // the user's name is an access key too
+	for _, k := range keys {
 		before := old.key(k.ID)
-		if (old.Disabled && !i.Disabled) || (before != nil && before.Inactive && !k.Inactive) {
+		wasInactive := before != nil && before.Inactive
+		keyEnabled := wasInactive && !k.Inactive
+		if userEnabled || keyEnabled {
 			times[k.ID] = now
 		} else if earlier, ok := old.Reactivated[k.ID]; ok {
 			times[k.ID] = earlier

@@ -64,7 +64,9 @@ func AsError(err error) *Error {
 	var e *Error
 	var m *authz.Malformed
 	code := ozerr.CodeOf(err)
-	if errors.As(err, &e) || errors.As(err, &m) || code == ozerr.UserNotFound || code == ozerr.UserAlreadyExists {
+	ofIAMOrPolicy := errors.As(err, &e) || errors.As(err, &m)
+	aboutUser := code == ozerr.UserNotFound || code == ozerr.UserAlreadyExists
+	if ofIAMOrPolicy || aboutUser {
 		return errorOf(err)
 	}
 	return nil

@@ -30,23 +30,23 @@ func (d *Directory) DeleteGroup(ctx context.Context, name string) error {
 }
 
 func createGroup(c *call) (fields, error) {
-	g, err := c.created(Group, maxGroupName)
+	g, err := c.newIdentity(Group, maxGroupName)
 	if err != nil {
 		return nil, err
 	}
 	if err := c.dir.Update(c.ctx, func(tx *Tx) error { return tx.create(g) }); err != nil {
 		return nil, err
 	}
-	return fields{{"Group", g.shown(true)}}, nil
+	return fields{{"Group", g.shown(inFull)}}, nil
 }
 
 func getGroup(c *call, g *Identity) (fields, error) {
 	users := list{}
 	for _, u := range c.state.Members(g.Name) {
-		users = append(users, u.shown(false))
+		users = append(users, u.shown(asListed))
 	}
 	page, err := c.page("Users", users)
-	return append(fields{{"Group", g.shown(true)}}, page...), err
+	return append(fields{{"Group", g.shown(inFull)}}, page...), err
 }
 
 func addUserToGroup(c *call, tx *Tx, u *Identity) error {
@@ -76,7 +76,7 @@ func listGroupsForUser(c *call, u *Identity) (fields, error) {
 	groups := list{}
 	for _, name := range u.Groups {
 		if g := c.state.Identity(Group, name); g != nil {
-			groups = append(groups, g.shown(false))
+			groups = append(groups, g.shown(asListed))
 		}
 	}
 	return c.page("Groups", groups)

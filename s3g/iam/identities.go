@@ -17,7 +17,9 @@ import (
 // need no UserName.
 func (c *call) nameOf(kind Kind) (string, error) {
 	name := c.Form.Get(kind.parameter())
-	if name == "" && kind == User && c.Caller != nil && aboutCaller("iam:"+c.Form.Get("Action")) {
+	omitsUser := name == "" && kind == User
+	defaultsToCaller := c.Caller != nil && aboutCaller("iam:"+c.Form.Get("Action"))
+	if omitsUser && defaultsToCaller {
 		name = c.Caller.User
 		if c.Caller.isRoot() {
 			name = c.cfg.RootAccessKey
@@ -41,12 +43,13 @@ func (c *call) identity(s *State, kind Kind) (*Identity, error) {
 // find returns a user, group or role. It also finds callers that om does not know: root, and in open mode all.
 func (c *call) find(s *State, kind Kind, name string) (*Identity, error) {
 	i, err := c.dir.Find(c.ctx, s, kind, name)
+	isCaller := c.Caller != nil && name == c.Caller.User
 	switch {
 	case kind != User || !HasCode(err, "NoSuchEntity"):
 		return i, err
 	case c.IsRoot(name):
 		return c.rootUser(), nil
-	case c.Open && c.Caller != nil && name == c.Caller.User:
+	case c.Open && isCaller:
 		return PlainUser(client.User{Name: name}), nil
 	}
 	return nil, err
@@ -144,13 +147,15 @@ func (tx *Tx) create(i *Identity) error {
 		if other.Kind != i.Kind {
 			continue
 		}
-		if n++; n >= maxEntities {
+		n++
+		if n >= maxEntities {
 			return limitExceeded(string(i.Kind)+"sPerAccount", maxEntities)
 		}
 		if strings.EqualFold(other.Name, i.Name) {
 			return alreadyExists(string(i.Kind), i.Name)
 		}
 	}
+	// The name of a user can serve as an access key, so it must differ from all keys.
 	if i.Kind == User && tx.keys[i.Name] != nil {
 		return alreadyExists("Access key", i.Name)
 	}
@@ -163,8 +168,8 @@ func (tx *Tx) create(i *Identity) error {
 	return nil
 }
 
-// created returns a new identity with the properties that all Create operations set.
-func (c *call) created(kind Kind, limit int) (*Identity, error) {
+// newIdentity returns a new identity with the properties that all Create operations set.
+func (c *call) newIdentity(kind Kind, limit int) (*Identity, error) {
 	name, err := c.name(kind.parameter(), limit)
 	if err != nil {
 		return nil, err
@@ -176,6 +181,12 @@ func (c *call) created(kind Kind, limit int) (*Identity, error) {
 	i := &Identity{Kind: kind, Name: name, Path: path, Tags: c.tags(), Boundary: c.Form.Get("PermissionsBoundary")}
 	return i, checkTags(i.Tags)
 }
+
+// The values of the parameter complete of the methods that return the fields of a response.
+const (
+	inFull   = true
+	asListed = false
+)
 
 // shown returns the fields of a user, group or role for a response. complete adds the fields that
 // lists do not have.
@@ -218,7 +229,7 @@ func listIdentities(kind Kind) operation {
 			if !strings.HasPrefix(i.Path, c.Form.Get("PathPrefix")) {
 				continue
 			}
-			item, err := c.shown(i, false)
+			item, err := c.shown(i, asListed)
 			if err != nil {
 				return nil, err
 			}
@@ -266,10 +277,12 @@ func (c *call) readNewName(i *Identity) (err error) {
 		}
 	}
 	parameter := "New" + i.Kind.parameter()
-	switch name := c.Form.Get(parameter); {
+	name := c.Form.Get(parameter)
+	involvesRoot := c.IsRoot(i.Name) || c.IsRoot(name)
+	switch {
 	case name == "", name == i.Name:
 		return nil
-	case i.Kind == User && (c.IsRoot(i.Name) || c.IsRoot(name)): // its access keys have the rights of an administrator
+	case i.Kind == User && involvesRoot: // its access keys have the rights of an administrator
 		return fail(http.StatusBadRequest, "InvalidInput",
 			"The user of the root credentials cannot be renamed, and no other user can get its name.")
 	}
@@ -287,13 +300,15 @@ func (tx *Tx) rename(old, i *Identity) error {
 		return alreadyExists("Access key", i.Name)
 	}
 	for _, other := range tx.identities {
-		if other != old && other.Kind == i.Kind && strings.EqualFold(other.Name, i.Name) {
+		hasNewName := other.Kind == i.Kind && strings.EqualFold(other.Name, i.Name)
+		if hasNewName && other != old {
 			return alreadyExists(string(i.Kind), i.Name)
 		}
+		// Users list their groups by name.
 		if n := slices.Index(other.Groups, old.Name); i.Kind == Group && n >= 0 {
-			member := other.edit()
-			member.Groups[n] = i.Name
-			tx.PutIdentity(member)
+			user := other.edit()
+			user.Groups[n] = i.Name
+			tx.PutIdentity(user)
 		}
 	}
 	tx.delete(string(old.Kind) + "/" + old.Name)
@@ -304,7 +319,7 @@ func (tx *Tx) rename(old, i *Identity) error {
 // deleteIdentity returns the operation that deletes a user, group or role without policies.
 func deleteIdentity(kind Kind) operation {
 	return func(c *call) (fields, error) {
-		legacy := false
+		withoutDocument := false // a user of "ozone s3", who has only a row in om
 		err := c.dir.Update(c.ctx, func(tx *Tx) error {
 			i, err := c.identity(tx.State, kind)
 			switch {
@@ -319,12 +334,13 @@ func deleteIdentity(kind Kind) operation {
 			case len(i.Groups) > 0, kind == Group && len(tx.Members(i.Name)) > 0:
 				return deleteConflict("must remove users from group first.")
 			}
-			if legacy = tx.Identity(kind, i.Name) == nil; !legacy {
+			withoutDocument = tx.Identity(kind, i.Name) == nil
+			if !withoutDocument {
 				tx.delete(string(kind) + "/" + i.Name)
 			}
 			return nil
 		})
-		if err == nil && legacy {
+		if err == nil && withoutDocument {
 			err = c.dir.DeleteUser(c.ctx, c.Form.Get("UserName"))
 		}
 		return nil, err

@@ -3,7 +3,6 @@ package iam
 import (
 	"maps"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 )
@@ -24,9 +23,7 @@ func providerName(address string) string {
 
 func createProvider(c *call) (fields, error) {
 	address := c.Form.Get("Url")
-	u, err := url.Parse(address)
-	if err != nil || len(address) > maxProviderURL || (u.Scheme != "https" && u.Scheme != "http") ||
-		u.Host == "" || u.RawQuery != "" || u.User != nil {
+	if _, ok := webPath(address); !ok || len(address) > maxProviderURL {
 		return nil, fail(http.StatusBadRequest, "InvalidInput",
 			"The URL of an identity provider begins with https:// and has no query.")
 	}
@@ -40,7 +37,7 @@ func createProvider(c *call) (fields, error) {
 	if err := checkTags(p.Tags); err != nil {
 		return nil, err
 	}
-	err = c.dir.Update(c.ctx, func(tx *Tx) error {
+	err := c.dir.Update(c.ctx, func(tx *Tx) error {
 		switch {
 		case tx.providers[p.Name] != nil:
 			return fail(http.StatusConflict, "EntityAlreadyExists", "Provider with url %s already exists.", address)
@@ -59,7 +56,7 @@ func createProvider(c *call) (fields, error) {
 
 // values returns a list parameter without the empty values that clients send for an empty list.
 func (c *call) values(name string) []string {
-	return slices.DeleteFunc(c.members(name, ""), func(v string) bool { return v == "" })
+	return slices.DeleteFunc(c.listParameter(name, ""), func(v string) bool { return v == "" })
 }
 
 func (c *call) provider(s *State) (*Provider, error) {
@@ -75,8 +72,9 @@ func getProvider(c *call) (fields, error) {
 	if err != nil {
 		return nil, err
 	}
+	// AWS shows the URL without "https://". It allows neither HTTP nor a port, so such URLs are shown in full.
 	shown := p.URL
-	if strings.HasPrefix(p.URL, "https://") && !strings.Contains(p.Name, ":") { // others do not exist on AWS
+	if strings.HasPrefix(p.URL, "https://") && !strings.Contains(p.Name, ":") {
 		shown = p.Name
 	}
 	return fields{

@@ -31,6 +31,7 @@ func (s *State) signer(accessKey string) *Identity {
 
 // Used records that a request had a valid signature of a permanent access key.
 func (s *Service) Used(accessKey string, at time.Time) {
+	// Each change of a document costs all gateways something, so a recent use is not replaced.
 	if u := s.dir.state.Load().signer(accessKey); u == nil || at.Sub(u.LastUsed[accessKey]) < usePrecision {
 		return
 	}
@@ -51,6 +52,7 @@ func (u *uses) pending() map[string]time.Time {
 // SaveUses stores what Used has recorded. After an error, the next call tries again.
 func (s *Service) SaveUses(ctx context.Context) error {
 	for pending := s.uses.pending(); len(pending) > 0; {
+		// om limits the documents in one change, so the uses are stored in batches.
 		some := map[string]time.Time{}
 		for key, at := range pending {
 			if len(some) < usesPerSave {
@@ -68,12 +70,16 @@ func (s *Service) SaveUses(ctx context.Context) error {
 	return nil
 }
 
+// putUses writes the last uses of access keys into the documents of their users, each document once.
 func (tx *Tx) putUses(last map[string]time.Time) {
 	users := map[*Identity]*Identity{} // the changed copies
 	for key, at := range last {
 		u := tx.signer(key)
+		if u == nil || !at.After(u.LastUsed[key]) {
+			continue
+		}
 		// A gateway with another root password would store root's keys as inactive, also for the other gateways.
-		if u == nil || !at.After(u.LastUsed[key]) || tx.root.differFrom(u) {
+		if tx.root.differFrom(u) {
 			continue
 		}
 		if users[u] == nil {
@@ -91,6 +97,7 @@ func (s *State) userOfKey(id string) (*Identity, string) {
 	if u := s.signer(id); u != nil {
 		return u, id
 	}
+	// A key that is the name of its user is shown with an id that is derived from the name.
 	for _, u := range s.identities {
 		if u.Kind == User && derivedID("AKIA", u.Name, keyLength) == id {
 			return u, u.Name

@@ -17,6 +17,7 @@ func (s *Service) Authenticate(ctx context.Context, accessKey, sessionToken stri
 	return s.authenticate(ctx, s.credential, accessKey, sessionToken, began)
 }
 
+// authenticate is Authenticate with the credentials that find returns.
 func (s *Service) authenticate(ctx context.Context, find FindCredential, accessKey, sessionToken string,
 	began time.Time) (*Caller, string, error) {
 	if sessionToken != "" {
@@ -55,7 +56,7 @@ func (s *Service) session(ctx context.Context, find FindCredential, accessKey, s
 	if err != nil {
 		return nil, "", err
 	}
-	if base == nil || base.ID != t.ID {
+	if base == nil || base.ID != t.ID { // a new user or role with the same name does not inherit sessions
 		return nil, "", bad
 	}
 	state, err := s.dir.State(ctx, 0)
@@ -65,6 +66,7 @@ func (s *Service) session(ctx context.Context, find FindCredential, accessKey, s
 	if state.hasLockedOut(t) {
 		return nil, "", bad
 	}
+	// Disabling an access key ends its sessions for good, even if the key is enabled again.
 	key := cmp.Or(t.Parent, t.FirstKey)
 	user := cmp.Or(state.AccessKeyOwner(key), state.Identity(User, key))
 	if user != nil && t.Issued < user.Reactivated[key].Unix() {
@@ -78,7 +80,8 @@ func (s *Service) session(ctx context.Context, find FindCredential, accessKey, s
 // as the settings are the same.
 func (s *Service) parent(ctx context.Context, find FindCredential, t *token) (*Caller, error) {
 	if key := cmp.Or(t.Parent, t.FirstKey); key != "" {
-		if user, err := s.beginner(ctx, find, key, t); err != nil || t.Kind != roleSession {
+		// The session of a role also depends on that key, but belongs to the role.
+		if user, err := s.sessionStarter(ctx, find, key, t); err != nil || t.Kind != roleSession {
 			return user, err
 		}
 	}
@@ -93,21 +96,25 @@ func (s *Service) parent(ctx context.Context, find FindCredential, t *token) (*C
 		return state.signOnCaller(t), nil
 	}
 	role := state.Identity(Role, t.Name)
+	// The mark ends all sessions of roles that had begun until its time.
 	if role == nil || t.Issued <= state.marks[RoleSessionsMark].Time.Unix() {
 		return nil, nil
 	}
 	return state.caller(role), nil
 }
 
-// beginner returns the user of the access key that began a session, or an error if that key is no longer valid. The
-// tokens that the release candidate has issued for roles have no proof.
-func (s *Service) beginner(ctx context.Context, find FindCredential, key string, t *token) (*Caller, error) {
+// sessionStarter returns the user of the access key that began a session, or an error if that key is no longer valid.
+// The tokens that the release candidate has issued for roles have no proof.
+func (s *Service) sessionStarter(ctx context.Context, find FindCredential, key string, t *token) (*Caller, error) {
 	user, secret, err := s.authenticate(ctx, find, key, "", s.now())
+	needsNoProof := t.Proof == nil && t.Kind == roleSession
 	switch {
-	case err != nil, hmac.Equal(t.Proof, s.sealer.proof(secret)), t.Proof == nil && t.Kind == roleSession:
+	case err != nil:
 		return user, err
-	case s.cfg.Outdated(key): // the session may have begun with a newer secret
-		return s.beginner(ctx, find, key, t)
+	case needsNoProof || hmac.Equal(t.Proof, s.sealer.proof(secret)):
+		return user, err
+	case s.cfg.Outdated(key): // the session may have begun with a newer secret than the cached one
+		return s.sessionStarter(ctx, find, key, t)
 	}
 	return nil, s3err.InvalidAccessKeyID.WithField("AWSAccessKeyId", t.Key)
 }

@@ -82,7 +82,7 @@ func (tx *Tx) SetPolicyDocument(name, document string) {
 	if old := tx.policies[name]; old != nil {
 		p = old.edit()
 	}
-	p.Versions = nil
+	p.Versions = nil // the document replaces all versions, and becomes the default
 	p.add(document, tx, true)
 	tx.PutPolicy(p)
 }
@@ -101,7 +101,11 @@ func (tx *Tx) deletePolicy(p *Policy) error {
 	if tx.used(p.ARN()) {
 		return deleteConflict("it is attached to entities. Detach the policy first.")
 	}
-	if hidden := BuiltInPolicy(p.Name); hidden != nil && hidden.claimable() && hidden.Document() != p.Document() {
+	// An imported policy can hide a built-in one with its name. Deleting it must not silently change the rights of
+	// those whose single sign-on names it.
+	hidden := BuiltInPolicy(p.Name)
+	uncoversBuiltIn := hidden != nil && hidden.claimable()
+	if uncoversBuiltIn && hidden.Document() != p.Document() {
 		original, _ := authz.ForMinIO(hidden.Document())
 		return deleteConflict("tokens that name it would get the built-in policy %s. If you want that, "+
 			`first give it this document with "mc admin policy create": %s`, p.Name, original)
@@ -114,7 +118,7 @@ func (tx *Tx) deletePolicy(p *Policy) error {
 func (p *Policy) add(document string, tx *Tx, asDefault bool) Version {
 	v := Version{Number: p.Next, Document: document, Created: tx.Now}
 	p.Versions = append(p.Versions, v)
-	p.Next = p.Next + 1
+	p.Next++
 	p.Updated = tx.Now
 	if asDefault {
 		p.Default = v.Number
@@ -190,7 +194,7 @@ func createPolicy(c *call) (fields, error) {
 		}
 		p.ID = newID(idPrefixes[policyKind], idLength)
 		p.Created = tx.Now
-		p.Versions = nil
+		p.Versions = nil // Update may call this function again
 		p.Next = 1
 		p.add(document, tx, true)
 		tx.PutPolicy(p)
@@ -199,7 +203,7 @@ func createPolicy(c *call) (fields, error) {
 	if err != nil {
 		return nil, err
 	}
-	return fields{{"Policy", p.shown(newState(), true)}}, nil
+	return fields{{"Policy", p.shown(newState(), inFull)}}, nil
 }
 
 // policy returns the managed policy that the request names.
@@ -247,7 +251,7 @@ func (c *call) changePolicy(f func(tx *Tx, p *Policy) error) error {
 }
 
 func getPolicy(c *call, p *Policy) (fields, error) {
-	return fields{{"Policy", p.shown(c.state, true)}}, nil
+	return fields{{"Policy", p.shown(c.state, inFull)}}, nil
 }
 
 func listPolicies(c *call) (fields, error) {
@@ -263,8 +267,11 @@ func listPolicies(c *call) (fields, error) {
 	items := list{}
 	onlyUsed := c.Form.Get("OnlyAttached") == "true"
 	for _, p := range found {
-		if strings.HasPrefix(p.Path, c.Form.Get("PathPrefix")) && (!onlyUsed || c.state.used(p.ARN())) {
-			items = append(items, p.shown(c.state, false))
+		if !strings.HasPrefix(p.Path, c.Form.Get("PathPrefix")) {
+			continue
+		}
+		if !onlyUsed || c.state.used(p.ARN()) {
+			items = append(items, p.shown(c.state, asListed))
 		}
 	}
 	return c.page("Policies", items)
@@ -304,7 +311,7 @@ func createPolicyVersion(c *call) (fields, error) {
 			return limitExceeded("VersionsPerPolicy", maxVersions)
 		}
 		v := p.add(document, tx, c.Form.Get("SetAsDefault") == "true")
-		shown = p.shownVersion(&v, false)
+		shown = p.shownVersion(&v, asListed)
 		return nil
 	})
 	if err != nil {
@@ -330,13 +337,13 @@ func getPolicyVersion(c *call, p *Policy) (fields, error) {
 	if err != nil {
 		return nil, err
 	}
-	return fields{{"PolicyVersion", p.shownVersion(v, true)}}, nil
+	return fields{{"PolicyVersion", p.shownVersion(v, inFull)}}, nil
 }
 
 func listPolicyVersions(c *call, p *Policy) (fields, error) {
 	items := list{}
 	for i := range p.Versions {
-		items = append(items, p.shownVersion(&p.Versions[i], false))
+		items = append(items, p.shownVersion(&p.Versions[i], asListed))
 	}
 	slices.Reverse(items)
 	return c.page("Versions", items)
@@ -370,14 +377,17 @@ func setDefaultPolicyVersion(c *call) (fields, error) {
 
 func listEntitiesForPolicy(c *call, p *Policy) (fields, error) {
 	result := fields{}
+	kindFilter := c.Form.Get("EntityFilter")
 	usage := c.Form.Get("PolicyUsageFilter")
 	for _, kind := range kinds {
 		title := kind.title()
+		kindWanted := kindFilter == "" || kindFilter == title
 		items := list{}
 		for _, i := range c.state.All(kind) {
 			attached := usage != "PermissionsBoundary" && slices.Contains(i.Attached, p.ARN())
 			limits := usage != "PermissionsPolicy" && i.Boundary == p.ARN()
-			if filter := c.Form.Get("EntityFilter"); (attached || limits) && (filter == "" || filter == title) {
+			usesPolicy := attached || limits
+			if kindWanted && usesPolicy {
 				items = append(items, fields{{title + "Name", i.Name}, {title + "Id", i.ID}})
 			}
 		}

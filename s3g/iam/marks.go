@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"maps"
-	"slices"
 	"time"
 )
 
@@ -45,6 +44,7 @@ func (d *Directory) ExpectHTTPS(ctx context.Context, expected bool) error {
 	return d.Update(ctx, func(tx *Tx) error {
 		switch {
 		case expected == tx.ExpectsHTTPS():
+			return nil
 		case expected:
 			tx.put(httpsMark, Mark{Time: tx.Now}, nil)
 		default:
@@ -57,11 +57,14 @@ func (d *Directory) ExpectHTTPS(ctx context.Context, expected bool) error {
 // clientSecretMark returns since when single sign-on has had its client secret. The time is zero for the first secret.
 // A new secret applies from the start of the gateway, even before RecordSecrets has succeeded.
 func (s *Service) clientSecretMark(state *State) Mark {
-	stored, proof := state.marks[signOnMark], s.sealer.proof(s.cfg.SingleSignOn.ClientSecret)
+	stored := state.marks[signOnMark]
+	proof := s.sealer.proof(s.cfg.SingleSignOn.ClientSecret)
 	switch {
 	case stored.Proof == nil:
 		return Mark{Proof: proof}
-	case bytes.Equal(stored.Proof, proof), s.started.Before(stored.Time):
+	case bytes.Equal(stored.Proof, proof):
+		return stored
+	case s.started.Before(stored.Time): // a gateway that started later has a newer secret
 		return stored
 	}
 	return Mark{Time: s.started, Proof: proof}
@@ -75,10 +78,11 @@ func (s *Service) RecordSecrets(ctx context.Context) error {
 			tx.put(signOnMark, mark, nil)
 		}
 		s.recordRootPassword(tx)
-		// Another proof is not replaced, so a start with a mistyped password does no lasting harm.
-		switch u := tx.Identity(User, s.cfg.RootAccessKey); {
-		case u == nil || !u.OfRoot:
-		case u.RootProof == "": // of the release candidate
+		// The release candidate has stored root's user without a proof, which PutIdentity adds. An existing proof is
+		// not replaced, so a start with a mistyped password does no lasting harm.
+		u := tx.Identity(User, s.cfg.RootAccessKey)
+		holdsRootKeys := u != nil && u.OfRoot
+		if holdsRootKeys && u.RootProof == "" {
 			tx.PutIdentity(u.edit())
 		}
 		return nil
@@ -92,9 +96,10 @@ func (s *Service) recordRootPassword(tx *Tx) {
 	}
 	stored, exists := tx.marks[RootMark]
 	mark := Mark{Time: s.now(), FirstUses: map[string]time.Time{}}
-	firstUse := time.Time{}
+	firstUse := time.Time{} // stays zero for the first password of the store
 	if exists {
-		mark.Time, firstUse = stored.Time, s.now()
+		mark.Time = stored.Time // it is the salt of the proofs, and must never change
+		firstUse = s.now()
 		maps.Copy(mark.FirstUses, stored.FirstUses)
 	}
 	proof := tx.root.proofIn(mark)
@@ -102,7 +107,8 @@ func (s *Service) recordRootPassword(tx *Tx) {
 		mark.FirstUses[proof] = firstUse
 	}
 	if string(stored.Proof) != proof {
-		mark.Proof, mark.OthersEnded = []byte(proof), s.now()
+		mark.Proof = []byte(proof)
+		mark.OthersEnded = s.now()
 		tx.put(RootMark, mark, nil)
 	}
 }
@@ -115,18 +121,25 @@ func (s *Service) HasHadSeveralRootPasswords() bool {
 // RootPasswordsDiffer reports whether IAM says that another root password is in use.
 func (s *Service) RootPasswordsDiffer(ctx context.Context) bool {
 	state, err := s.dir.State(ctx, 0)
+	if err != nil {
+		return false
+	}
 	mark := state.marks[RootMark]
-	return err == nil && (mark.OthersEnded.IsZero() || string(mark.Proof) != state.root.proofIn(mark))
+	return mark.OthersEnded.IsZero() || string(mark.Proof) != state.root.proofIn(mark)
 }
 
 // RecordRootAgreement stores whether all running gateways have the root password of this one.
 func (s *Service) RecordRootAgreement(ctx context.Context, agree bool) error {
 	return s.dir.Update(ctx, func(tx *Tx) error {
 		mark := tx.marks[RootMark]
-		switch proof := tx.root.proofIn(mark); {
-		case agree && (mark.OthersEnded.IsZero() || string(mark.Proof) != proof):
-			mark.Proof, mark.OthersEnded = []byte(proof), s.now()
-		case !agree && !mark.OthersEnded.IsZero():
+		proof := tx.root.proofIn(mark)
+		recordsAgreement := !mark.OthersEnded.IsZero()
+		recordsThisPassword := recordsAgreement && string(mark.Proof) == proof
+		switch {
+		case agree && !recordsThisPassword:
+			mark.Proof = []byte(proof)
+			mark.OthersEnded = s.now()
+		case !agree && recordsAgreement:
 			mark.OthersEnded = time.Time{}
 		default:
 			return nil
@@ -163,7 +176,11 @@ func (d *Directory) LookUpRootPassword(ctx context.Context, password string) (pa
 	}
 	proof := (&rootCredentials{password: password}).proofIn(mark)
 	if firstUse, isKnown := mark.FirstUses[proof]; isKnown {
-		past.HasSuccessor = slices.ContainsFunc(slices.Collect(maps.Values(mark.FirstUses)), firstUse.Before)
+		for _, other := range mark.FirstUses {
+			if other.After(firstUse) {
+				past.HasSuccessor = true
+			}
+		}
 	}
 	past.IsChange = string(mark.Proof) != proof
 	return past, nil

@@ -104,10 +104,10 @@ func (s *Service) SignInPages(ctx context.Context) ([]SignInPage, error) {
 // scope returns the scopes to request from a provider. Trust policies can have conditions on the
 // claims in these scopes.
 func scope(supported []string) string {
-	wanted := []string{"openid", "profile", "email", "groups"}
 	if len(supported) == 0 {
-		return strings.Join(wanted[:3], " ")
+		return "openid profile email" // "groups" is not a standard scope
 	}
+	wanted := []string{"openid", "profile", "email", "groups"}
 	missing := func(s string) bool { return s != "openid" && !slices.Contains(supported, s) }
 	return strings.Join(slices.DeleteFunc(wanted, missing), " ")
 }
@@ -131,6 +131,7 @@ func (s *Service) Redeem(ctx context.Context, r *Request, sender netip.Addr, cod
 	if err != nil {
 		return nil, err
 	}
+	// The token is checked like one in AssumeRoleWithWebIdentity, which the browser calls next.
 	r.Action = "sts:AssumeRoleWithWebIdentity"
 	r.Form = url.Values{}
 	c := &call{Request: r, Service: s, ctx: ctx, state: state}
@@ -185,8 +186,8 @@ func (v *verifier) redeem(ctx context.Context, p *Provider, sender netip.Addr, c
 		config.ClientSecret = p.signOn.ClientSecret
 		config.Endpoint.AuthStyle = oauth2.AuthStyleAutoDetect
 	}
-	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	client := &http.Client{Transport: v.direct, Timeout: fetchTimeout, CheckRedirect: stay}
+	noRedirects := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	client := &http.Client{Transport: v.direct, Timeout: fetchTimeout, CheckRedirect: noRedirects}
 	ctx = context.WithValue(ctx, oauth2.HTTPClient, client)
 	token, err := config.Exchange(ctx, code.Code, oauth2.VerifierOption(code.Verifier))
 	if p.signOn != nil && ctx.Err() == nil {
@@ -194,7 +195,7 @@ func (v *verifier) redeem(ctx context.Context, p *Provider, sender netip.Addr, c
 	}
 	if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
 		reason := refused.Response.Status
-		if slices.Contains(redeemErrors, refused.ErrorCode) {
+		if slices.Contains(redeemErrors, refused.ErrorCode) { // anyone can send codes, so no other text is shown
 			reason = refused.ErrorCode
 		}
 		return "", invalidToken("The identity provider refused the code: %s", reason)
@@ -235,7 +236,10 @@ var redeemErrors = []string{
 func sameHost(a, b string) bool {
 	u, err1 := url.Parse(a)
 	v, err2 := url.Parse(b)
-	return err1 == nil && err2 == nil && u.Scheme == v.Scheme && strings.EqualFold(u.Host, v.Host)
+	if err1 != nil || err2 != nil {
+		return false
+	}
+	return u.Scheme == v.Scheme && strings.EqualFold(u.Host, v.Host)
 }
 
 var notInNames = regexp.MustCompile(`[^\w+=,.@-]+`)

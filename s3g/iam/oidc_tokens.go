@@ -93,6 +93,7 @@ func (v *verifier) verify(ctx context.Context, p *Provider, token string) (map[s
 	if err != nil {
 		return nil, nil, err
 	}
+	// Both skipped checks follow below, because a provider has several client ids, and AWS has a grace period.
 	id, err := provider.Verifier(&oidc.Config{SkipClientIDCheck: true, SkipExpiryCheck: true}).Verify(ctx, token)
 	if err != nil {
 		return nil, nil, invalidToken("The signature of the web identity token could not be verified.")
@@ -130,7 +131,8 @@ func imitatesStandardClaim(claims map[string]any) bool {
 func (v *verifier) discover(ctx context.Context, p *Provider) (*oidc.Provider, error) {
 	address := p.URL
 	if p.signOn != nil { // the document is at another address, but tokens must still have the issuer p.URL
-		ctx, address = oidc.InsecureIssuerURLContext(ctx, p.URL), strings.TrimSuffix(p.signOn.ConfigURL, discoveryPath)
+		ctx = oidc.InsecureIssuerURLContext(ctx, p.URL)
+		address = strings.TrimSuffix(p.signOn.ConfigURL, discoveryPath)
 	}
 	var document struct {
 		Keys string `json:"jwks_uri"`
@@ -140,7 +142,7 @@ func (v *verifier) discover(ctx context.Context, p *Provider) (*oidc.Provider, e
 		err = provider.Claims(&document)
 	}
 	if err != nil {
-		v.trouble.suspected.Store(true)
+		v.trouble.suspected.Store(true) // makes CheckSignOn look for the reason
 		return nil, &unreadableError{reason: err, error: fail(http.StatusBadRequest, "IDPCommunicationError",
 			"Couldn't retrieve the configuration of the identity provider %s.", p.URL)}
 	}
@@ -189,13 +191,12 @@ const tagsClaim = "https://aws.amazon.com/tags"
 // tagsOf returns the session tags in a token. As on AWS, a tag has one value.
 func tagsOf(claims map[string]any) (tags []Tag, err error) {
 	nested, _ := claims[tagsClaim].(map[string]any)
-	all, _ := nested["principal_tags"].(map[string]any)
-	all = maps.Clone(all)
+	nestedTags, _ := nested["principal_tags"].(map[string]any)
+	all := map[string]any{}
+	maps.Copy(all, nestedTags)
+	// Providers without nested claims have a claim for each tag.
 	for name, value := range claims {
 		if key, ok := strings.CutPrefix(name, tagsClaim+"/principal_tags/"); ok {
-			if all == nil {
-				all = map[string]any{}
-			}
 			all[key] = value
 		}
 	}
@@ -255,6 +256,7 @@ func (f *fetcher) RoundTrip(r *http.Request) (*http.Response, error) {
 		f.known[r.URL.String()] = e // the URLs are those of providers that administrators have created
 	}
 	f.mu.Unlock()
+	// One caller fetches while the others wait for its response. If too many wait, the rest get the last response.
 	if e.waiting.Add(1) <= maxFetchWaits {
 		e.turn.Lock()
 		if now := f.now(); now.Sub(e.tried) >= fetchEvery {
@@ -290,7 +292,8 @@ func fetch(r *http.Request, next http.RoundTripper, now time.Time, earlier *resp
 	}
 	a.err = err
 	failed := err != nil || a.status != http.StatusOK
-	if failed && earlier.status == http.StatusOK && now.Sub(earlier.got) < staleFor {
+	earlierIsUsable := earlier.status == http.StatusOK && now.Sub(earlier.got) < staleFor
+	if failed && earlierIsUsable {
 		return earlier
 	}
 	return a

@@ -69,6 +69,7 @@ func (s *State) FindPerson(name string) (*Mark, error) {
 		return nil, nil
 	}
 	people := s.PeopleNamed(name)
+	// Unlike a name, an Actor is unique.
 	if i := slices.IndexFunc(people, func(m Mark) bool { return m.Actor == name }); i >= 0 {
 		return &people[i], nil
 	}
@@ -84,10 +85,14 @@ func (s *State) FindPerson(name string) (*Mark, error) {
 // PeopleNamed returns all people who have a name, an Actor or a web identity, sorted by Actor. As for users, the case
 // of a name does not matter.
 func (s *State) PeopleNamed(name string) (people []Mark) {
+	if name == "" {
+		return nil
+	}
 	for _, m := range s.marks {
-		firstName, _, _ := strings.Cut(m.Actor, " (")
-		hasName := strings.EqualFold(m.Name, name) || strings.EqualFold(firstName, name)
-		if name != "" && (hasName || m.Actor == name || m.WebIdentity == name) {
+		originalName, _, _ := strings.Cut(m.Actor, " (") // an Actor is "NAME (PROVIDER)", from the first sign-in
+		hasName := strings.EqualFold(m.Name, name) || strings.EqualFold(originalName, name)
+		hasIdentity := m.Actor == name || m.WebIdentity == name
+		if hasName || hasIdentity {
 			people = append(people, m)
 		}
 	}
@@ -126,8 +131,10 @@ func (d *Directory) SetPersonDisabled(ctx context.Context, name string, disabled
 		case m.Disabled == disabled:
 			return nil
 		}
-		// Enabling moves the time too, because a gateway may have begun a session before it knew of the lock-out.
-		if lastSecond := tx.Now.Add(-time.Second); disabled {
+		// Sessions that began until m.Time are invalid. Enabling moves the time too, because a gateway may have begun
+		// a session before it knew of the lock-out; but only to the last second, so that a new sign-in works at once.
+		lastSecond := tx.Now.Add(-time.Second)
+		if disabled {
 			m.Time = tx.Now
 		} else if lastSecond.After(m.Time) {
 			m.Time = lastSecond

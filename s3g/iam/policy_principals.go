@@ -41,12 +41,13 @@ func (d *Directory) Principals(ctx context.Context, p *authz.Policy) (map[string
 	return ids, nil
 }
 
-// resolve returns the text of the entity that e means now.
+// resolve returns the permanent form of the entity that e means now, such as "id/AIDA…" for "user/alice", or
+// noEntity if there is none.
 func (d *Directory) resolve(ctx context.Context, s *State, e authz.Entity) (string, error) {
 	if entity := resolvePermanent(e); entity != "" {
 		return entity, nil
 	}
-	last := e.Name[strings.LastIndexByte(e.Name, '/')+1:]
+	last := e.Name[strings.LastIndexByte(e.Name, '/')+1:] // the name without its path
 	query := client.UserQuery{Name: e.Name}
 	switch e.Kind {
 	case authz.Role:
@@ -69,6 +70,7 @@ func (d *Directory) resolve(ctx context.Context, s *State, e authz.Entity) (stri
 	if u := s.Identity(User, last); u != nil && slices.Contains(authz.UserEntities(u.Path, u.Name, false), e) {
 		return u.entity().String(), nil
 	}
+	// Only om knows the users without a document, and finds a user by the canonical id of its name.
 	u, err := d.store.GetUser(ctx, query)
 	switch {
 	case errors.Is(err, ozerr.UserNotFound):

@@ -39,6 +39,7 @@ func resolvePermanent(e authz.Entity) string {
 	owner := ownerARN.FindStringSubmatch(e.Name)
 	switch {
 	case e.Kind != authz.User:
+		return ""
 	case uniqueID.MatchString(e.Name):
 		return authz.Entity{Kind: authz.ID, Name: e.Name}.String()
 	case owner != nil:
@@ -78,7 +79,7 @@ func (d *Directory) withPresentNames(
 	if err != nil {
 		return nil, err
 	}
-	spare -= GrowthByUniqueIDs(text, bound)
+	spare -= GrowthByUniqueIDs(text, bound) // reserved, so that the unique ids always fit
 	return authz.RenamePrincipals(text, func(key, value string) (string, error) {
 		named, _ := authz.NamedEntity(key, value)
 		entity, isBound := bound[named.String()]
@@ -88,6 +89,7 @@ func (d *Directory) withPresentNames(
 		if now, err := d.resolve(ctx, s, named); err != nil || now == entity {
 			return value, err
 		}
+		// The name no longer means the entity. Show the new ARN of a renamed user, or else the unique id.
 		arn := s.userARN(entity)       // roles cannot be renamed
 		quoted, _ := json.Marshal(arn) // a string cannot fail; a path may have characters that need escapes
 		growth := len(quoted) - len(`""`) - len(value)

@@ -41,6 +41,7 @@ type providerTrouble struct {
 func (t *providerTrouble) noteExchange(err error, now time.Time) {
 	if r, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
 		status := r.Response.StatusCode
+		// invalid_client and unauthorized_client mean that the gateway's client id or secret is wrong.
 		ofClient := status == http.StatusUnauthorized || strings.HasSuffix(r.ErrorCode, "_client")
 		if !ofClient && status < http.StatusInternalServerError {
 			return
@@ -55,7 +56,10 @@ func (t *providerTrouble) noteExchange(err error, now time.Time) {
 func (t *providerTrouble) checkIsDue(now time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.suspected.Swap(false) || t.unreadable != nil || now.Sub(t.checked) >= checkProviderEvery
+	if t.suspected.Swap(false) {
+		return true
+	}
+	return t.unreadable != nil || now.Sub(t.checked) >= checkProviderEvery
 }
 
 // CheckSignOn reads the configuration and the keys of the provider, unless they were fine a short while ago.
@@ -70,9 +74,11 @@ func (s *Service) CheckSignOn(ctx context.Context) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.unreadable, t.checked = err, s.now()
+	t.unreadable = err
+	t.checked = s.now()
 }
 
+// readSignOnProvider returns an error if the configuration or the keys of the provider cannot be fetched.
 func (s *Service) readSignOnProvider(ctx context.Context) error {
 	p, err := s.signOnProvider(ctx)
 	if p == nil {

@@ -93,8 +93,10 @@ func (s *Service) Serve(ctx context.Context, w http.ResponseWriter, r *Request) 
 	return nil
 }
 
+// execute authorizes and runs the operation of IAM or STS with that name.
 func (c *call) execute(name string) (result fields, err error) {
-	ofSTS, run := stsOperations()[name], operations()[name]
+	ofSTS := stsOperations()[name]
+	run := operations()[name]
 	if ofSTS == nil && run == nil {
 		return nil, unknownOperation(name, c.Form.Get("Version"))
 	}
@@ -110,7 +112,7 @@ func (c *call) execute(name string) (result fields, err error) {
 	if err := c.authorize("iam:"+name, resource); err != nil {
 		return nil, err
 	}
-	if tag := tagging[name]; tag != "" && len(c.tags()) > 0 {
+	if tag := tagging[name]; tag != "" && len(c.tags()) > 0 { // CreateUser with tags also needs iam:TagUser
 		if err := c.authorize(tag, resource); err != nil {
 			return nil, err
 		}
@@ -146,7 +148,7 @@ func (c *call) correctNames() {
 			continue
 		}
 		i := c.state.lower()[strings.ToLower(string(kind)+"/"+name)]
-		if i != nil && !c.existing(parameter, name) {
+		if i != nil && !c.existing(parameter, name) { // a user without a document may have the exact spelling
 			c.Form.Set(parameter, i.Name)
 		}
 	}
@@ -156,7 +158,7 @@ func (c *call) correctNames() {
 func WriteError(w http.ResponseWriter, id, version string, err error) {
 	e := errorOf(err)
 	namespace := iamNamespace
-	if strings.HasPrefix(version, "2011") {
+	if strings.HasPrefix(version, "2011") { // the API of STS has the version 2011-06-15, that of IAM 2010-05-08
 		namespace = stsNamespace
 	}
 	write(w, e.Status, errorDocument(namespace, id, e))
@@ -172,8 +174,8 @@ func write(w http.ResponseWriter, status int, doc []byte) {
 	_, _ = w.Write(doc) // fails only if the client has gone
 }
 
-// members returns a list parameter: NAME.member.1 and so on, with the suffix.
-func (c *call) members(name, suffix string) []string {
+// listParameter returns a list parameter: NAME.member.1 and so on, with the suffix.
+func (c *call) listParameter(name, suffix string) []string {
 	var all []string
 	for n := 1; ; n++ {
 		v, ok := c.Form[name+".member."+strconv.Itoa(n)+suffix]
@@ -189,11 +191,12 @@ var (
 	pathForm = regexp.MustCompile(`^/([\x21-\x7e]{0,510}/)?$`)
 )
 
-// name returns a parameter that must be the name of an entity, of at most max characters.
+// name returns a parameter that must be the name of an entity, of at most limit characters.
 func (c *call) name(parameter string, limit int) (string, error) {
 	v := c.Form.Get(parameter)
 	valid := nameForm.MatchString(v) || c.existing(parameter, v)
-	if v != "" && len(v) <= limit && valid {
+	validLength := v != "" && len(v) <= limit
+	if validLength && valid {
 		return v, nil
 	}
 	return "", invalid("The specified value for %s is invalid. It must contain only alphanumeric characters and/or "+
@@ -226,18 +229,27 @@ func (c *call) page(name string, items list) (fields, error) {
 	return c.pageOf(name, len(items), func(i int) fields { return items[i] })
 }
 
+// numberBetween parses a number, and reports whether it is valid and within the inclusive bounds.
+func numberBetween(text string, least, most int) (int, bool) {
+	n, err := strconv.Atoi(text)
+	if err != nil {
+		return 0, false
+	}
+	return n, least <= n && n <= most
+}
+
 // pageOf is page for a list of n items, of which it only computes those that it returns.
 func (c *call) pageOf(name string, n int, item func(i int) fields) (fields, error) {
 	start := 0
-	limit := 100
-	var err error
+	limit := 100 // AWS's default
+	var ok bool
 	if v := c.Form.Get("Marker"); v != "" {
-		if start, err = strconv.Atoi(v); err != nil || start < 1 || start > n {
+		if start, ok = numberBetween(v, 1, n); !ok { // a marker is the index of the next item
 			return nil, invalid("Invalid Marker.")
 		}
 	}
 	if v := c.Form.Get("MaxItems"); v != "" {
-		if limit, err = strconv.Atoi(v); err != nil || limit < 1 || limit > 1000 {
+		if limit, ok = numberBetween(v, 1, 1000); !ok {
 			return nil, invalid("MaxItems must be between 1 and 1000.")
 		}
 	}

@@ -1,8 +1,6 @@
 package iam
 
 import (
-	"strconv"
-
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 )
 
@@ -18,15 +16,15 @@ func (c *call) maxSession() (int, error) {
 	if v == "" {
 		return defaultSession, nil
 	}
-	n, err := strconv.Atoi(v)
-	if err != nil || n < defaultSession || n > maxRoleSession {
+	n, ok := numberBetween(v, defaultSession, maxRoleSession)
+	if !ok {
 		return 0, invalid("MaxSessionDuration must be between %d and %d seconds.", defaultSession, maxRoleSession)
 	}
 	return n, nil
 }
 
 func createRole(c *call) (fields, error) {
-	i, err := c.created(Role, maxUserName)
+	i, err := c.newIdentity(Role, maxUserName)
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +38,7 @@ func createRole(c *call) (fields, error) {
 	if err := c.dir.Update(c.ctx, func(tx *Tx) error { return tx.create(i) }); err != nil {
 		return nil, err
 	}
-	return fields{{"Role", i.shown(true)}}, nil
+	return fields{{"Role", i.shown(inFull)}}, nil
 }
 
 // trust returns the trust policy of the request and the users and roles that it names.
@@ -49,6 +47,7 @@ func (c *call) trust(parameter string) (document string, trusted map[string]stri
 	if err == nil && !c.Open {
 		trusted, err = c.dir.Principals(c.ctx, parsed(document, authz.ParseTrust))
 	}
+	// Deleted principals are shown by their unique ids, and the policy must then still fit.
 	if err == nil && size(document)+GrowthByUniqueIDs([]byte(document), trusted) > maxTrust {
 		err = limitExceeded("PolicySize", maxTrust)
 	}
@@ -56,7 +55,7 @@ func (c *call) trust(parameter string) (document string, trusted map[string]stri
 }
 
 func getRole(c *call, i *Identity) (fields, error) {
-	role, err := c.shown(i, true)
+	role, err := c.shown(i, inFull)
 	return fields{{"Role", role}}, err
 }
 

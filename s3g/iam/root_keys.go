@@ -31,6 +31,8 @@ func (r *rootCredentials) proofIn(m Mark) string {
 	return r.proof(m.Time.UTC().Format(time.RFC3339Nano))
 }
 
+// proof returns a hash that shows whether the password has changed. Because it is stored, it is slow to compute, and
+// too short to confirm the guess of a good password.
 func (r *rootCredentials) proof(salt string) string {
 	cached, _ := r.proofs.Load(salt)
 	proof, ok := cached.(string)
@@ -44,13 +46,18 @@ func (r *rootCredentials) proof(salt string) string {
 
 // differFrom reports whether an identity was stored under another root password.
 func (r *rootCredentials) differFrom(i *Identity) bool {
-	return r != nil && i.RootProof != "" && i.RootProof != r.proofFor(i)
+	if r == nil || i.RootProof == "" {
+		return false
+	}
+	return i.RootProof != r.proofFor(i)
 }
 
 // endFormerKeys disables the user of a former root, and deactivates the access keys of a former password.
 func (r *rootCredentials) endFormerKeys(i *Identity) {
+	if r == nil || !i.OfRoot {
+		return
+	}
 	switch {
-	case r == nil || !i.OfRoot:
 	case i.Name != r.name:
 		i.Disabled = true
 	case r.differFrom(i):
@@ -66,10 +73,13 @@ func (r *rootCredentials) endFormerKeys(i *Identity) {
 
 // stamp records in an identity that is being stored whether it belongs to the present root credentials.
 func (r *rootCredentials) stamp(i *Identity) {
+	if r == nil {
+		return
+	}
 	switch {
-	case r == nil:
 	case i.Kind == User && i.Name == r.name:
-		i.OfRoot, i.RootProof = true, r.proofFor(i)
+		i.OfRoot = true
+		i.RootProof = r.proofFor(i)
 	case i.OfRoot && !i.Disabled: // the user is enabled again, as an ordinary user
 		i.OfRoot = false
 		i.RootProof = ""

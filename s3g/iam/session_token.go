@@ -76,6 +76,7 @@ var errToken = errors.New("the session token is invalid")
 
 // newSealer derives its keys from key, which all gateways have in common.
 func newSealer(key []byte) (*sealer, error) {
+	// The first 32 bytes encrypt the tokens, and the other 32 are the key from which secrets are derived.
 	derived, err := hkdf.Key(sha256.New, key, nil, "mini-ozone session tokens", 64)
 	if err != nil {
 		return nil, err
@@ -152,6 +153,7 @@ func (s *sealer) unseal(sealed string) (*token, error) {
 	if t.Policy != "" {
 		t.parsed = parsed(t.Policy, authz.ParseIdentity)
 	}
-	s.open.Add(strings.Clone(sealed), t, len(sealed)+4*len(content)+memory.OfParsed(len(t.Policy)))
+	estimatedBytes := len(sealed) + 4*len(content) + memory.OfParsed(len(t.Policy)) // decoded JSON is larger
+	s.open.Add(strings.Clone(sealed), t, estimatedBytes)
 	return t, nil
 }

@@ -48,8 +48,9 @@ const (
 func (s *SingleSignOn) Validate(secure bool) error {
 	redirectPath, _ := webPath(s.RedirectURI)
 	configPath, ok := webPath(s.ConfigURL)
+	hasClient := s.ClientID != "" || s.ClientSecret != ""
 	switch {
-	case s.ConfigURL == "" && s.ClientID == "" && s.ClientSecret == "":
+	case s.ConfigURL == "" && !hasClient: // single sign-on is off
 		return nil
 	case !secure:
 		return errors.New("single sign-on needs secure mode (ozone.security.enabled)")
@@ -68,7 +69,12 @@ func (s *SingleSignOn) Validate(secure bool) error {
 // webPath returns the path of an HTTP or HTTPS URL that has neither a password nor a query.
 func webPath(address string) (string, bool) {
 	u, err := url.Parse(address)
-	if err != nil || (u.Scheme != "https" && u.Scheme != "http") || u.Host == "" || u.User != nil || u.RawQuery != "" {
+	if err != nil || u.Host == "" {
+		return "", false
+	}
+	isHTTP := u.Scheme == "https" || u.Scheme == "http"
+	hasUserOrQuery := u.User != nil || u.RawQuery != ""
+	if !isHTTP || hasUserOrQuery {
 		return "", false
 	}
 	return u.Path, true
@@ -90,7 +96,8 @@ func (s *Service) signOnProvider(ctx context.Context) (*Provider, error) {
 	if err := discovered.Claims(&document); err != nil || document.Issuer == "" {
 		return nil, invalidToken("The configuration of the identity provider names no issuer.")
 	}
-	p.URL, p.Name = document.Issuer, providerName(document.Issuer)
+	p.URL = document.Issuer
+	p.Name = providerName(document.Issuer)
 	return p, nil
 }
 
@@ -127,6 +134,8 @@ func (s *State) claimedPolicies(claims map[string]any, claim string) (arns []str
 			arns = append(arns, p.ARN())
 		}
 	}
+	// The group "/interns" does not get the policy "interns". If that policy has a Deny, the person would have more
+	// rights than intended, so the sign-in is refused.
 	mentioned := looseSpelling(strings.Join(claimValues(claims[claim]), ","))
 	for name, p := range s.policies {
 		if !p.parsed.HasDeny() || !strings.Contains(mentioned, looseSpelling(name)) {
@@ -229,8 +238,11 @@ func jwtKeys(claims map[string]any) map[string][]string {
 	for name, value := range claims {
 		text, _ := value.(string)
 		lower := strings.ToLower(name)
-		switch key := "jwt:" + lower; {
-		case text == "" || !authz.IsClaimKey(key):
+		key := "jwt:" + lower
+		if text == "" || !authz.IsClaimKey(key) {
+			continue
+		}
+		switch {
 		case name == lower:
 			keys[key] = []string{text}
 		case claims[lower] == nil: // MinIO ignores the case of names, so its Deny must apply here too
@@ -243,6 +255,7 @@ func jwtKeys(claims map[string]any) map[string][]string {
 			keys[authz.UnverifiedClaims] = append(keys[authz.UnverifiedClaims], "jwt:"+name)
 		}
 	}
+	// "a,b" is one group on MinIO, but the provider may mean two. Decisions consider both readings.
 	if text, _ := claims["groups"].(string); strings.Contains(text, ",") {
 		keys[authz.GroupsInText] = namesInClaim(text)
 	}
@@ -255,14 +268,16 @@ func (s *State) signOnCaller(t *token) *Caller {
 	arn := signOnPrefix + t.ID
 	p := &authz.Principal{Name: arn}
 	for _, policy := range t.Attached {
-		if named := s.Policy(policy); named != nil && named.BuiltIn() { // the session may be older than an import
+		if named := s.Policy(policy); named != nil && named.BuiltIn() {
+			// An import since the start of the session may have hidden the built-in policy.
 			policy = s.PolicyNamed(named.Name).ARN()
 		}
 		p.Policies = append(p.Policies, s.attached(policy))
 	}
 	keys := conditionKeys(arn, t.ID, "FederatedUser", nil)
 	maps.Copy(keys, t.Claims)
-	keys["aws:username"], keys["aws:groups"] = []string{t.ID}, t.Claims["jwt:groups"]
+	keys["aws:username"] = []string{t.ID}
+	keys["aws:groups"] = t.Claims["jwt:groups"]
 	return &Caller{
 		Owner: identity.Account, Principal: p, ID: t.ID, ARN: arn, ConditionKeys: keys, WebIdentity: t.WebIdentity,
 	}

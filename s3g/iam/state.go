@@ -47,7 +47,7 @@ func StateOf(documents []client.IAMDocument) *State {
 // with returns the state after the changes.
 func (s *State) with(c client.IAMChanges) *State {
 	if c.Version == s.version && !c.Complete {
-		same := *s
+		same := *s // a copy, in which the caller can set the time of reading
 		return &same
 	}
 	next := newState()
@@ -128,12 +128,15 @@ func (s *State) add(d client.IAMDocument) {
 	}
 }
 
+// addIdentity decodes a user, group or role, and parses its policies once for all decisions.
 func (s *State) addIdentity(kind Kind, d client.IAMDocument) {
 	i := &Identity{}
 	if json.Unmarshal(d.Content, i) != nil {
 		return
 	}
-	i.Kind, i.AccessKeys, i.Boundary = kind, d.Keys, ownARN(i.Boundary)
+	i.Kind = kind
+	i.AccessKeys = d.Keys
+	i.Boundary = ownARN(i.Boundary)
 	s.root.endFormerKeys(i)
 	for n := range i.Attached {
 		i.Attached[n] = ownARN(i.Attached[n])
@@ -158,16 +161,17 @@ func (s *State) addIdentity(kind Kind, d client.IAMDocument) {
 // ownARN returns the ARN of a policy that a document names. Some documents use AWS's partition or account,
 // because the policy was attached with such an ARN.
 func ownARN(policy string) string {
-	parts := strings.SplitN(policy, ":", 6)
+	parts := strings.SplitN(policy, ":", 6) // arn:PARTITION:iam::ACCOUNT:RESOURCE
 	switch {
 	case len(parts) != 6:
 		return policy
-	case parts[4] == "aws":
+	case parts[4] == "aws": // the account of the built-in policies
 		return awsPrefix + parts[5]
 	}
 	return arnPrefix + parts[5]
 }
 
+// parsed returns a stored policy, or one that denies everything if the text cannot be parsed.
 func parsed(text string, parse func([]byte) (*authz.Policy, error)) *authz.Policy {
 	p, err := parse([]byte(strings.TrimSpace(text))) // IAM accepts spaces around policies, and returns them
 	if err != nil {

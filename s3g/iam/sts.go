@@ -50,7 +50,7 @@ func getCallerIdentity(c *call) (fields, error) {
 	return fields{{"UserId", c.Caller.ID}, {"Account", identity.AccountID}, {"Arn", c.Caller.ARN}}, nil
 }
 
-// seconds returns DurationSeconds.
+// seconds returns the parameter DurationSeconds, which defaults to normal and can be up to most.
 func (c *call) seconds(normal, most int) (int, error) {
 	v := c.Form.Get("DurationSeconds")
 	if v == "" {
@@ -68,9 +68,11 @@ func (c *call) seconds(normal, most int) (int, error) {
 
 // limits reads the policies that limit the session.
 func (c *call) limits(t *token) error {
-	t.Policy, t.PolicyARNs = c.Form.Get("Policy"), c.members("PolicyArns", ".arn")
+	const maxPolicyARNs = 10 // as on AWS
+	t.Policy = c.Form.Get("Policy")
+	t.PolicyARNs = c.listParameter("PolicyArns", ".arn")
 	t.Limited = t.Policy != "" || len(t.PolicyARNs) > 0
-	if len(t.Policy) > maxSessionPolicy || len(t.PolicyARNs) > 10 {
+	if len(t.Policy) > maxSessionPolicy || len(t.PolicyARNs) > maxPolicyARNs {
 		return fail(http.StatusBadRequest, "PackedPolicyTooLarge",
 			"The session policies have more than %d characters.", maxSessionPolicy)
 	}
@@ -105,7 +107,10 @@ func (c *call) issue(t *token, normal, most int) (fields, error) {
 	if c.Caller.accessKey.expired(expires) {
 		expires = t.KeyExpires
 	}
-	t.Key, t.Issued, t.Expires = newID("ASIA", keyLength), c.now().Unix(), expires.Unix()
+	t.Key = newID("ASIA", keyLength)
+	t.Issued = c.now().Unix()
+	t.Expires = expires.Unix()
+	// The proof ends the session when its permanent key gets another secret. A chain of roles passes it on.
 	if c.Caller.WebIdentity == "" {
 		t.FirstKey = c.Caller.PermanentKey(c.AccessKey)
 		t.Proof = c.Caller.keyProof
@@ -114,7 +119,8 @@ func (c *call) issue(t *token, normal, most int) (fields, error) {
 		}
 	}
 	if c.web != nil {
-		// A full disk refuses only new people and new names, because nobody could lock them out by name.
+		// Without the note, nobody could lock the person out by name. Only new people and new names need a write,
+		// so the others can sign in even while the disk is full.
 		if err := c.notePerson(t); err != nil {
 			return nil, err
 		}
@@ -176,7 +182,9 @@ func getFederationToken(c *call) (fields, error) {
 	if err := c.limits(t); err != nil {
 		return nil, err
 	}
-	t.Session, t.Limited, t.Tags = c.Form.Get("Name"), true, c.tags()
+	t.Session = c.Form.Get("Name")
+	t.Limited = true // as on AWS, a federated session without policies gets none of its user's rights
+	t.Tags = c.tags()
 	if !sessionName.MatchString(t.Session) || len(t.Session) > 32 {
 		return nil, invalid("Name must have 2 to 32 characters of [\\w+=,.@-].")
 	}
@@ -252,7 +260,8 @@ func (c *call) roleSession(q *authz.Question, most int, t *token) (fields, error
 		return nil, c.decided(q, authz.Decision{Reason: "the role does not exist"})
 	}
 	d := q.DecideTrust(role.trust)
-	if t.Tags = c.tags(); d.Allowed && len(t.Tags) > 0 {
+	t.Tags = c.tags()
+	if d.Allowed && len(t.Tags) > 0 { // the trust policy must also allow the tags
 		tag := authz.Question{
 			Caller:        q.Caller,
 			Principal:     q.Principal,
@@ -260,15 +269,18 @@ func (c *call) roleSession(q *authz.Question, most int, t *token) (fields, error
 			ConditionKeys: q.ConditionKeys,
 			Action:        "sts:TagSession",
 		}
-		if allowed := tag.DecideTrust(role.trust); !allowed.Allowed {
+		if ofTags := tag.DecideTrust(role.trust); !ofTags.Allowed {
 			q = &tag
-			d = allowed
+			d = ofTags
 		}
 	}
 	if err := c.decided(q, d); err != nil && !c.Open {
 		return nil, err
 	}
-	t.Kind, t.Name, t.ID, t.Session = roleSession, role.Name, role.ID, c.Form.Get("RoleSessionName")
+	t.Kind = roleSession
+	t.Name = role.Name
+	t.ID = role.ID
+	t.Session = c.Form.Get("RoleSessionName")
 	if !sessionName.MatchString(t.Session) {
 		return nil, invalid("RoleSessionName must have 2 to 64 characters of [\\w+=,.@-].")
 	}
@@ -353,12 +365,16 @@ func (c *call) providerOf(raw string) (*Provider, error) {
 		}
 	}
 	namesRole := strings.HasPrefix(c.roleARN(), arnPrefix)
-	if stored != nil && (namesRole || !slices.Contains(audience, c.cfg.SingleSignOn.ClientID)) {
+	meantForSignOn := !namesRole && slices.Contains(audience, c.cfg.SingleSignOn.ClientID)
+	if stored != nil && !meantForSignOn {
 		return stored, nil
 	}
-	switch p, err := c.signOnProvider(c.ctx); {
-	case err != nil, p != nil && p.URL == iss:
-		return p, err
+	signOn, err := c.signOnProvider(c.ctx)
+	switch {
+	case err != nil:
+		return nil, err
+	case signOn != nil && signOn.URL == iss:
+		return signOn, nil
 	case stored != nil:
 		return stored, nil
 	}

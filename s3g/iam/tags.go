@@ -13,8 +13,8 @@ func (c *call) tags() []Tag {
 	if c.web != nil {
 		return c.web.tags
 	}
-	keys := c.members("Tags", ".Key")
-	values := c.members("Tags", ".Value")
+	keys := c.listParameter("Tags", ".Key")
+	values := c.listParameter("Tags", ".Value")
 	tags := make([]Tag, len(keys))
 	for i := range keys {
 		tags[i].Key = keys[i]
@@ -28,7 +28,9 @@ func (c *call) tags() []Tag {
 func checkTags(tags []Tag) error {
 	seen := map[string]bool{}
 	for _, t := range tags {
-		if t.Key == "" || len(t.Key) > 128 || len(t.Value) > 256 || seen[strings.ToLower(t.Key)] {
+		tooLong := len(t.Key) > 128 || len(t.Value) > 256 // AWS's limits
+		malformed := t.Key == "" || tooLong
+		if malformed || seen[strings.ToLower(t.Key)] {
 			return fail(http.StatusBadRequest, "InvalidInput", "Duplicate or invalid tag key %q.", t.Key)
 		}
 		seen[strings.ToLower(t.Key)] = true
@@ -54,7 +56,7 @@ func (c *call) changeTags(tags *[]Tag) error {
 		byKey[strings.ToLower(t.Key)] = t
 	}
 	if strings.HasPrefix(c.Form.Get("Action"), "Untag") {
-		for _, key := range c.members("TagKeys", "") {
+		for _, key := range c.listParameter("TagKeys", "") {
 			delete(byKey, strings.ToLower(key))
 		}
 	} else {

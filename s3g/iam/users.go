@@ -47,7 +47,10 @@ func (d *Directory) unused(ctx context.Context, name string) error {
 // SetSecret sets the secret of the access key that is the user's name. The user must exist: a new one would be one of
 // "ozone s3", with rights to buckets.
 func (d *Directory) SetSecret(ctx context.Context, name, secret string) error {
-	if c := callerIn(ctx); c.User == name && !c.accessKey.covers(AccessKeyDetails{}) {
+	// That key has no limits, so the holder of a limited key of the same user must not learn its secret.
+	caller := callerIn(ctx)
+	hasLimitedKey := !caller.accessKey.covers(AccessKeyDetails{})
+	if caller.User == name && hasLimitedKey {
 		return beyondAccessKey()
 	}
 	return d.changeUserRow(ctx, func() error { return d.store.ChangeSecret(ctx, name, secret) })
@@ -63,7 +66,7 @@ func (d *Directory) DeleteUser(ctx context.Context, name string) error {
 }
 
 func createUser(c *call) (fields, error) {
-	i, err := c.created(User, maxUserName)
+	i, err := c.newIdentity(User, maxUserName)
 	if err != nil {
 		return nil, err
 	}
@@ -74,11 +77,12 @@ func createUser(c *call) (fields, error) {
 	if err != nil {
 		return nil, err
 	}
-	return fields{{"User", u.shown(true)}}, nil
+	return fields{{"User", u.shown(inFull)}}, nil
 }
 
 func getUser(c *call) (fields, error) {
-	if c.Form.Get("UserName") == "" && c.Caller != nil && c.Caller.isRoot() {
+	byRoot := c.Caller != nil && c.Caller.isRoot()
+	if byRoot && c.Form.Get("UserName") == "" { // root has no stored date of creation, so any recent time is shown
 		shown := fields{{"Path", "/"}, {"UserId", c.Caller.ID}, {"Arn", c.Caller.ARN}, {"CreateDate", c.state.read}}
 		return fields{{"User", shown}}, nil
 	}
@@ -86,7 +90,7 @@ func getUser(c *call) (fields, error) {
 	if err != nil {
 		return nil, err
 	}
-	return fields{{"User", u.shown(true)}}, nil
+	return fields{{"User", u.shown(inFull)}}, nil
 }
 
 // Users returns all users by name, including those without a document.
@@ -96,7 +100,9 @@ func (d *Directory) Users(ctx context.Context) ([]*Identity, error) {
 		return nil, err
 	}
 	users := s.All(User)
-	for after, more := "", true; more && len(users) < maxUsersShown; {
+	after := ""
+	more := true
+	for more && len(users) < maxUsersShown {
 		var page []client.User
 		if page, more, err = d.store.ListUsers(ctx, "", after, 1000); err != nil {
 			return nil, err

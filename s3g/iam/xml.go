@@ -21,7 +21,7 @@ type field struct {
 // text is a string that is written even if it is empty.
 type text string
 
-// list is a list of members.
+// list is written as a series of <member> elements.
 type list []fields
 
 const timeFormat = "2006-01-02T15:04:05Z"
