@@ -15,10 +15,13 @@ import (
 func (s Handlers) ChangesInPlace(h request.Handler) request.Handler {
 	return func(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 		src, err := request.CopySource(r.Header)
+		if err != nil || !IsImport(r.Header) {
+			return h(w, r, on)
+		}
 		to := r.KeyRef()
-		same := src.BucketRef == to.BucketRef && src.Key == to.Key &&
-			(to.VersionID == "" || to.VersionID == src.VersionID)
-		if err != nil || !IsImport(r.Header) || !same {
+		sameKey := src.BucketRef == to.BucketRef && src.Key == to.Key
+		sameVersion := to.VersionID == "" || to.VersionID == src.VersionID
+		if !sameKey || !sameVersion {
 			return h(w, r, on)
 		}
 		r.Imports = true
@@ -38,16 +41,16 @@ func (s Handlers) changeImported(w http.ResponseWriter, r *request.Request, on *
 		return err
 	}
 	r.Request = r.WithContext(client.AsReplica(r.Context(), isReplication(r.Header)))
-	now, err := s.Store.GetObject(r.Context(), src, r.ExpectedOwner(on))
+	current, err := s.Store.GetObject(r.Context(), src, r.ExpectedOwner(on))
 	if err != nil {
 		return s.CopyError(src, r, err)
 	}
-	changed := func(action string, to request.Gives) error {
+	allowChange := func(action string, to request.Gives) error {
 		return s.Access.Decide(r, on,
-			access.Need{Action: action, Bucket: now.Bucket, Ref: src, Object: &now, Gives: &to})
+			access.Need{Action: action, Bucket: current.Bucket, Ref: src, Object: &current, Gives: &to})
 	}
-	if !maps.Equal(now.Meta.Tags, o.Meta.Tags) {
-		if err := changed("s3:PutObjectTagging", request.Gives{Tags: o.Meta.Tags}); err != nil {
+	if !maps.Equal(current.Meta.Tags, o.Meta.Tags) {
+		if err := allowChange("s3:PutObjectTagging", request.Gives{Tags: o.Meta.Tags}); err != nil {
 			return err
 		}
 		if _, err := s.Store.SetObjectTags(r.Context(), src, o.Meta.Tags, r.ExpectedOwner(on)); err != nil {
@@ -55,10 +58,13 @@ func (s Handlers) changeImported(w http.ResponseWriter, r *request.Request, on *
 		}
 	}
 	var locks []client.LockChange
-	if until := o.Retention; until != nil && (now.Retention == nil || *now.Retention != *until) {
-		locks = append(locks, client.LockChange{Retention: until, BypassGovernance: s.Access.MayBypass(r, on, src)})
+	if wanted := o.Retention; wanted != nil {
+		if current.Retention == nil || *current.Retention != *wanted {
+			bypass := s.Access.MayBypass(r, on, src)
+			locks = append(locks, client.LockChange{Retention: wanted, BypassGovernance: bypass})
+		}
 	}
-	if r.Header.Get(request.LegalHoldHeader) != "" && o.LegalHold != now.LegalHold {
+	if r.Header.Get(request.LegalHoldHeader) != "" && o.LegalHold != current.LegalHold {
 		locks = append(locks, client.LockChange{LegalHold: o.LegalHold})
 	}
 	for _, lock := range locks {
@@ -66,13 +72,14 @@ func (s Handlers) changeImported(w http.ResponseWriter, r *request.Request, on *
 		if lock.Retention != nil {
 			action = "s3:PutObjectRetention"
 		}
-		if err := changed(action, request.Gives{Lock: &lock}); err != nil {
+		if err := allowChange(action, request.Gives{Lock: &lock}); err != nil {
 			return err
 		}
 		if _, err := s.Store.SetObjectLock(r.Context(), src, lock, r.ExpectedOwner(on)); err != nil {
 			return s.Access.ChangeError(r, on, err)
 		}
 	}
-	request.SetVersionHeader(w.Header(), &now)
-	return request.WriteXML(w, &s3xml.CopyObjectResult{LastModified: now.Modified, ETag: request.Quote(now.ETag)})
+	request.SetVersionHeader(w.Header(), &current)
+	result := &s3xml.CopyObjectResult{LastModified: current.Modified, ETag: request.Quote(current.ETag)}
+	return request.WriteXML(w, result)
 }

@@ -45,7 +45,7 @@ type originalKey struct{}
 func (s Handlers) KeepsOriginal(action string, h request.Handler) request.Handler {
 	return func(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 		from := new(original)
-		err := error(nil)
+		var err error
 		if IsImport(r.Header) {
 			if err := s.allowImport(r, on, action); err != nil {
 				return err
@@ -56,10 +56,11 @@ func (s Handlers) KeepsOriginal(action string, h request.Handler) request.Handle
 			r.Imports = true
 			r.Request = r.WithContext(client.AsReplica(r.Context(), isReplication(r.Header)))
 		}
+		// An ordinary request needs this too, because it can complete an upload that an import has begun.
 		if from.keeps, err = s.mustKeep(r, on, from.version); err != nil {
 			return err
 		}
-		if *from != (original{}) {
+		if *from != (original{}) { // Store finds it in the context
 			r.Request = r.WithContext(context.WithValue(r.Context(), originalKey{}, from))
 		}
 		return h(w, r, on)
@@ -100,7 +101,8 @@ func readOriginal(r *request.Request) (*original, error) {
 	}
 	var err error
 	o.modified, err = time.Parse(time.RFC3339Nano, date)
-	if err != nil || !o.modified.After(time.Unix(0, 0)) || o.modified.After(time.Now().Add(maxClockSkew)) {
+	plausible := o.modified.After(time.Unix(0, 0)) && !o.modified.After(time.Now().Add(maxClockSkew))
+	if err != nil || !plausible {
 		return o, s3err.Argument("x-minio-source-mtime", request.Text(date),
 			"The date must be in the past and in the format of RFC 3339.")
 	}
@@ -118,12 +120,14 @@ func (s Handlers) allowImport(r *request.Request, on *request.Resource, action s
 		return err
 	}
 	b, err := s.Access.BucketOf(r, on)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+	hasDefaultRetention := b.ObjectLock != nil && b.ObjectLock.Mode != ""
+	switch {
 	case action == "s3:ReplicateDelete" && r.Header.Get(api.SourceMarkerHeader) == "true":
 		return s.Access.Decide(r, on, access.Need{Action: "s3:DeleteObject", Bucket: b, Ref: r.CurrentRef()})
-	case action == "s3:ReplicateObject" && b.ObjectLock != nil && b.ObjectLock.Mode != "":
+	case action == "s3:ReplicateObject" && hasDefaultRetention:
 		return s.Access.AllowNew(r, on, access.Need{Action: "s3:PutObjectRetention"})
 	}
 	return nil

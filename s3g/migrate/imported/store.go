@@ -61,7 +61,8 @@ func (s *Store) DeleteObjects(ctx context.Context, ref client.BucketRef, keys []
 		for i := range keys {
 			keys[i].Modified = from.modified
 			if from.marker {
-				keys[i].MarkerID, keys[i].VersionID = from.version, ""
+				keys[i].MarkerID = from.version
+				keys[i].VersionID = ""
 			}
 		}
 	}
