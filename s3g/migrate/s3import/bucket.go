@@ -41,8 +41,8 @@ func (b *bucketImport) difference(kind string) Difference {
 	return Difference{Kind: kind, Subject: "bucket " + printable(b.name), Bucket: b.name}
 }
 
-// keepFork reports whether the destination's bucket is a fork, which an import leaves alone. A client has made it, but
-// its objects look like copies if those of its source are.
+// keepFork reports whether the destination's bucket is a fork, which an import leaves alone. A fork inherits the
+// import marks of the bucket that it was made from, so the import would mistake the fork's objects for its own copies.
 func (b *bucketImport) keepFork(ctx context.Context) (bool, error) {
 	h, err := b.to.Send(ctx, request{Method: http.MethodHead, Bucket: b.name})
 	if s3client.Status(err) == http.StatusNotFound {
@@ -52,7 +52,7 @@ func (b *bucketImport) keepFork(ctx context.Context) (bool, error) {
 	}
 	d := b.difference(Kept)
 	d.Reason = "it is a fork"
-	if !b.gone {
+	if !b.gone { // the source has a bucket with this name, which cannot be copied
 		d.Kind = Missing
 		d.Reason = "a fork has its name here; delete the fork"
 	}
@@ -75,27 +75,39 @@ func (b *bucketImport) prepare(ctx context.Context) error {
 	if !b.minioRules {
 		b.progress.MayHaveACLs.Store(true)
 	}
-	if b.minioRules && b.from != nil && b.Keys == "" {
+	listsMinIO := b.minioRules && b.from != nil
+	if listsMinIO && b.Keys == "" { // MinIO's listings can omit objects, which only a file of keys would name
 		b.progress.MayHide.Store(true)
-	}
-	if b.exists, err = b.to.Core.BucketExists(ctx, b.name); err == nil && !b.exists {
-		err = b.found(ctx, b.difference(Missing), func() error { return b.create(ctx) })
-	} else if err == nil && b.Restore && !b.checking {
-		return b.refuseExisting()
 	}
 	b.versioning = versioningStatus(versioning)
 	b.locked = lock != nil
 	b.versioned = b.versioning != ""
-	if err == nil && b.exists && !b.checking {
-		err = b.enableProtection(ctx)
-	}
-	if err != nil {
+	if err := b.prepareDestination(ctx); err != nil {
 		return err
 	}
 	first, _ := bucketsetting.Imported()
 	return b.compareSettings(ctx, first)
 }
 
+// prepareDestination creates the bucket if it is missing, and turns on its protection. The check changes nothing.
+func (b *bucketImport) prepareDestination(ctx context.Context) (err error) {
+	if b.exists, err = b.to.Core.BucketExists(ctx, b.name); err != nil {
+		return err
+	}
+	if !b.exists {
+		if err := b.found(ctx, b.difference(Missing), func() error { return b.create(ctx) }); err != nil {
+			return err
+		}
+	} else if b.Restore && !b.checking {
+		return b.refuseExisting()
+	}
+	if b.checking || !b.exists { // a failure of create is left for the check to report
+		return nil
+	}
+	return b.enableProtection(ctx)
+}
+
+// create makes the bucket at the destination.
 func (b *bucketImport) create(ctx context.Context) error {
 	if err := b.to.Core.MakeBucket(ctx, b.name, minio.MakeBucketOptions{}); err != nil {
 		return err
@@ -109,18 +121,23 @@ func (b *bucketImport) create(ctx context.Context) error {
 // use it already need them, and so do the copies. The default retention follows after the objects.
 func (b *bucketImport) enableProtection(ctx context.Context) error {
 	now, err := b.to.setting(ctx, b.name, "versioning")
-	if err == nil && b.versioned && (now == nil || (b.locked && versioningStatus(now) != minio.Enabled)) {
-		now = versioningDocument(b.versioning)
-		err = b.to.set(ctx, b.name, "versioning", now)
-	}
 	if err != nil {
 		return err
+	}
+	lockNeedsVersioning := b.locked && versioningStatus(now) != minio.Enabled
+	lacksVersioning := now == nil || lockNeedsVersioning
+	if b.versioned && lacksVersioning {
+		now = versioningDocument(b.versioning)
+		if err := b.to.set(ctx, b.name, "versioning", now); err != nil {
+			return err
+		}
 	}
 	b.suspended = b.versioned && versioningStatus(now) == minio.Suspended
 	lock, err := b.to.setting(ctx, b.name, "object-lock")
 	b.retains = hasDefaultRetention(lock)
-	if err == nil && b.locked && lock == nil {
-		err = b.to.Core.SetObjectLockConfig(ctx, b.name, nil, nil, nil)
+	lacksLock := b.locked && lock == nil
+	if err == nil && lacksLock {
+		err = b.to.Core.SetObjectLockConfig(ctx, b.name, nil, nil, nil) // without a default retention
 	}
 	return err
 }
@@ -133,7 +150,8 @@ func (b *bucketImport) compare(ctx context.Context) error {
 	if b.suspended { // copies keep their ids only while versioning is enabled
 		err = b.to.Core.EnableVersioning(ctx, b.name)
 	}
-	if err == nil && b.exists && b.from != nil {
+	copiesObjects := b.exists && b.from != nil // an export has only settings
+	if err == nil && copiesObjects {
 		err = b.compareObjects(ctx)
 	}
 	if b.suspended { // also after an interruption, or the next import would take it for a change by an operator
@@ -150,11 +168,13 @@ func (b *bucketImport) compare(ctx context.Context) error {
 func (b *bucketImport) compareObjects(ctx context.Context) error {
 	g, gctx := errgroup.WithContext(ctx)
 	g.SetLimit(b.Threads)
+	// unlisted looks up a key in both stores. The source must have the keys that are named in the file.
 	unlisted := func(key string, named bool) {
 		g.Go(func() error {
 			o := objectImport{bucketImport: b, key: key}
 			source, here, err := b.find(gctx, key)
-			if err == nil && named && source == nil {
+			missing := named && source == nil
+			if err == nil && missing {
 				err = errors.New("the source does not have this key")
 			}
 			if err != nil {
@@ -163,13 +183,15 @@ func (b *bucketImport) compareObjects(ctx context.Context) error {
 			return b.compareObject(gctx, key, source, here)
 		})
 	}
-	err := b.eachListed(gctx, func(key string) { unlisted(key, false) }, func(o object, here []version) {
+	onlyAtDestination := func(key string) { unlisted(key, false) }
+	listed := func(o object, here []version) {
 		g.Go(func() error { return b.compareObject(gctx, o.key, o.versions, here) })
-	})
+	}
+	err := b.eachListed(gctx, onlyAtDestination, listed)
 	if err = cmp.Or(g.Wait(), err); err != nil || b.Keys == "" {
 		return err
 	}
-	g, gctx = errgroup.WithContext(ctx)
+	g, gctx = errgroup.WithContext(ctx) // Wait has canceled the first context
 	g.SetLimit(b.Threads)
 	err = b.eachKey(gctx, func(key string) { unlisted(key, true) })
 	return cmp.Or(g.Wait(), err)

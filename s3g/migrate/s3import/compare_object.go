@@ -40,8 +40,10 @@ func (b *bucketImport) compareObject(ctx context.Context, key string, source, he
 			"or another one that XML does not allow. Rename it at the source"), nil)
 	}
 	err := o.compare(ctx)
-	if err == nil && len(here) > 0 && len(o.copies) > 0 {
-		// A copy may be in the wrong place among versions with the same date, or on top of one that it should replace.
+	addedToExisting := len(here) > 0 && len(o.copies) > 0
+	if err == nil && addedToExisting {
+		// Compare again: a copy may be out of order among versions with the same date, or on top of one that it
+		// should replace.
 		err = errChanged
 	}
 	for n := 1; errors.Is(err, errChanged) && n < attempts; n++ {
@@ -49,7 +51,7 @@ func (b *bucketImport) compareObject(ctx context.Context, key string, source, he
 			err = o.compare(ctx)
 		}
 	}
-	if !b.checking || b.DryRun {
+	if !b.checking || b.DryRun { // progress is counted only in the pass that runs first
 		b.progress.Present.Add(int64(max(len(source)-len(o.copies), 0)))
 		b.progress.PresentBytes.Add(max(sizeOf(source)-sizeOf(o.copies), 0))
 	}
@@ -59,31 +61,36 @@ func (b *bucketImport) compareObject(ctx context.Context, key string, source, he
 // difference returns a difference of a version. It omits the id "null" where that version is the whole object.
 func (o *objectImport) difference(kind string, v version, what ...string) Difference {
 	subject := "object " + printable(o.name+"/"+o.key)
+	sourceHasVersions := o.versioned && !o.gone
+	hasVersions := sourceHasVersions || len(o.here) > 1
+	needsID := v.ID != "null" || hasVersions
 	if v.Marker {
 		subject += " (delete marker " + v.ID + ")"
-	} else if v.ID != "" && (v.ID != "null" || (o.versioned && !o.gone) || len(o.here) > 1) {
+	} else if v.ID != "" && needsID {
 		subject += " (version " + v.ID + ")"
 	}
 	return Difference{Kind: kind, Subject: subject, Reason: strings.Join(what, ", "), Bucket: o.name}
 }
 
+// compare pairs each version of the source with its copy, and handles the versions that only one store has.
 func (o *objectImport) compare(ctx context.Context) error {
 	others := slices.Clone(o.here)
+	// If the source has no versions, only the newest version here corresponds to its object.
 	if n := len(others) - 1; !o.versioned && n > 0 {
 		if err := o.compareHistory(ctx, others[:n]); err != nil {
 			return err
 		}
 		others = others[n:]
 	}
-	places := map[string]int{}
+	unpaired := map[string]int{} // indexes in others, by version id
 	for i, v := range others {
-		places[versionid.Dashed(v.ID)] = i // the original of a restored source has the same ids, without dashes
+		unpaired[versionid.Dashed(v.ID)] = i // the original of a restored source has the same ids, without dashes
 	}
-	misplaced := o.misplaced(places)
-	for n := range o.source {
-		// The newest version is first, so that clients never find an older one in its place.
-		v := o.source[(n+len(o.source)-1)%len(o.source)]
-		i, found := places[destinationID(v.ID)]
+	misplaced := o.misplaced(unpaired)
+	// The newest version is copied first, so that clients never get an older one as the current version.
+	newest := max(len(o.source)-1, 0)
+	for _, v := range slices.Concat(o.source[newest:], o.source[:newest]) {
+		i, found := unpaired[destinationID(v.ID)]
 		if !o.versioned {
 			i = 0
 			found = len(others) > 0
@@ -91,7 +98,7 @@ func (o *objectImport) compare(ctx context.Context) error {
 		var err error
 		if found {
 			err = o.compareVersion(ctx, v, others[i], misplaced[second(v.Date).Unix()])
-			delete(places, versionid.Dashed(others[i].ID))
+			delete(unpaired, versionid.Dashed(others[i].ID))
 		} else {
 			err = o.found(ctx, o.difference(Missing, v), func() error { return o.copy(ctx, v) })
 		}
@@ -99,8 +106,9 @@ func (o *objectImport) compare(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, i := range slices.Sorted(maps.Values(places)) {
-		if err := o.onlyHere(ctx, others[i], others[i].Marker && !o.versioned); err != nil {
+	for _, i := range slices.Sorted(maps.Values(unpaired)) {
+		isHistory := others[i].Marker && !o.versioned
+		if err := o.onlyHere(ctx, others[i], isHistory); err != nil {
 			return err
 		}
 	}
@@ -124,14 +132,17 @@ func (o *objectImport) compareHistory(ctx context.Context, older []version) erro
 }
 
 // misplaced returns the seconds, in Unix time, within which the destination has versions in another order than the
-// source. places are the indexes of the destination's versions by their ids.
-func (o *objectImport) misplaced(places map[string]int) map[int64]bool {
+// source. indexes are the positions of the destination's versions by their ids.
+func (o *objectImport) misplaced(indexes map[string]int) map[int64]bool {
 	wrong := map[int64]bool{}
-	last := map[int64]int{}
+	last := map[int64]int{} // for each second, the position of the previous version
 	for _, v := range o.source {
-		if i, found := places[destinationID(v.ID)]; found {
+		if i, found := indexes[destinationID(v.ID)]; found {
 			at := second(v.Date).Unix()
-			wrong[at], last[at] = wrong[at] || i < last[at], i
+			if i < last[at] {
+				wrong[at] = true
+			}
+			last[at] = i
 		}
 	}
 	return wrong
@@ -140,8 +151,11 @@ func (o *objectImport) misplaced(places map[string]int) map[int64]bool {
 // destinationID returns the id of the copy of a version. Ids of MinIO, AWS and Ceph stay the same, and those of
 // another Mini Ozone get dashes. Other ids cannot be used. They are replaced by a UUID that depends only on the id.
 func destinationID(id string) string {
-	if id == "" || id == "null" || len(id) == 32 || len(id) == 36 {
-		return cmp.Or(versionid.Dashed(id), "null")
+	if id == "" || id == "null" {
+		return "null"
+	}
+	if len(id) == 32 || len(id) == 36 { // the lengths of a UUID without and with dashes
+		return versionid.Dashed(id)
 	}
 	return uuid.NewSHA1(uuid.NameSpaceURL, []byte(id)).String()
 }
@@ -149,13 +163,14 @@ func destinationID(id string) string {
 // second returns t without fractions, which not every store has.
 func second(t time.Time) time.Time { return t.Truncate(time.Second) }
 
-// compareVersion compares a version of the source with the one that is in its place at the destination.
+// compareVersion compares a version of the source with its counterpart at the destination.
 func (o *objectImport) compareVersion(ctx context.Context, v, here version, misplaced bool) error {
 	want, have, err := o.readBoth(ctx, v, here, v.SameContent(here) && !v.Marker)
 	if err != nil {
 		return err
 	}
-	var outdated, different []string
+	var outdated []string  // properties that need a new copy
+	var different []string // properties that the fixes can change
 	var fixes []func() error
 	if !v.SameContent(here) {
 		outdated = []string{"content"}
@@ -163,8 +178,9 @@ func (o *objectImport) compareVersion(ctx context.Context, v, here version, misp
 		outdated = want.FixedDifferences(have)
 		different, fixes = o.changeable(ctx, want, have)
 	}
+	identical := outdated == nil && different == nil
 	switch {
-	case !have.Replica && outdated == nil && different == nil: // another tool has copied it
+	case !have.Replica && identical: // another tool has copied it
 		return nil
 	case !have.Replica && !second(here.Date).Before(second(v.Date)):
 		return o.found(ctx, o.difference(Kept, v, "a client has written a newer one to Mini Ozone"), nil)
@@ -193,7 +209,8 @@ func (o *objectImport) readBoth(ctx context.Context, v, here version, all bool) 
 		}
 		// Not every store says that there are tags, and none says so to a key that may not read them.
 		tagged := want.Tagged || have.Tagged
-		want.Tagged, have.Tagged = tagged, tagged
+		want.Tagged = tagged
+		have.Tagged = tagged
 		return cmp.Or(o.readTagsAndLocks(ctx, o.from, &want), o.readTagsAndLocks(ctx, o.to, &have))
 	})
 	return want, have, err
@@ -218,9 +235,10 @@ func (o *objectImport) changeable(ctx context.Context, want, have version) (name
 		}
 	}
 	now := time.Now()
-	if a, b := want.Retention.At(now), have.Retention.At(now); a.Mode != b.Mode ||
-		!second(a.Until).Equal(second(b.Until)) {
-		add("retention", func() error { return o.to.SetRetention(ctx, have, a, true) })
+	wanted := want.Retention.At(now)
+	actual := have.Retention.At(now)
+	if wanted.Mode != actual.Mode || !second(wanted.Until).Equal(second(actual.Until)) {
+		add("retention", func() error { return o.to.SetRetention(ctx, have, wanted, true) })
 	}
 	if !maps.Equal(want.Tags, have.Tags) {
 		add("tags", func() error { return o.to.SetTags(ctx, have, want.Tags) })
@@ -239,13 +257,16 @@ func (o *objectImport) update(ctx context.Context, fixes []func() error) (err er
 	return err
 }
 
-// onlyHere handles a version that the listing of the source lacks. It is extra if it is a copy. history means that it
-// is no difference otherwise.
+// onlyHere handles a version that the listing of the source lacks. A copy from an earlier import is extra. A version
+// that a client has written is kept, and is reported unless it is part of the destination's own history.
 func (o *objectImport) onlyHere(ctx context.Context, v version, history bool) error {
 	_, have, err := o.readBoth(ctx, v, v, false)
-	if err != nil || (history && !have.Replica) {
+	switch {
+	case err != nil:
 		return err
-	} else if !have.Replica {
+	case !have.Replica && history:
+		return nil
+	case !have.Replica:
 		return o.found(ctx, o.difference(Kept, v, WrittenByClient), nil)
 	}
 	// The listing is not proof enough for a deletion: those of MinIO hide some keys.
@@ -260,7 +281,7 @@ func (o *objectImport) onlyHere(ctx context.Context, v version, history bool) er
 
 // sourceHas asks the source for the original of a copy.
 func (o *objectImport) sourceHas(ctx context.Context, v version) (found bool, err error) {
-	if !o.versioned && len(o.source) > 0 { // it has nothing but what it has shown
+	if !o.versioned && len(o.source) > 0 { // without versions, the listed object is all that the source has
 		return false, nil
 	} else if !o.versioned {
 		v.ID = ""
@@ -269,7 +290,8 @@ func (o *objectImport) sourceHas(ctx context.Context, v version) (found bool, er
 		_, err := o.from.head(ctx, v)
 		return err
 	})
-	if errors.Is(err, errChanged) || s3client.Status(err) == http.StatusBadRequest { // it cannot have such an id
+	// errChanged means that the version does not exist, and 400 that the source cannot have such an id.
+	if errors.Is(err, errChanged) || s3client.Status(err) == http.StatusBadRequest {
 		return false, nil
 	}
 	return err == nil, err

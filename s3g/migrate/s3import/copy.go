@@ -14,7 +14,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
-// copy writes a version of the source to the destination, which puts it in its place by its date.
+// copy writes a version of the source to the destination, which orders it among the others by its date.
 func (o *objectImport) copy(ctx context.Context, v version) (err error) {
 	c := copied{version: v}
 	if o.versioned {
@@ -25,19 +25,19 @@ func (o *objectImport) copy(ctx context.Context, v version) (err error) {
 	switch {
 	case v.Marker:
 		err = o.patience.retry(ctx, func() error { return o.to.PutMarker(ctx, c.atDestination(v)) })
-	case isMD5(v.ETag):
-		if err = o.once(ctx, c); errors.Is(err, errNoDigest) {
-			err = o.parts(ctx, c)
+	case isMD5(v.ETag): // the ETag of a multipart object has a suffix
+		if err = o.copyWhole(ctx, c); errors.Is(err, errNoDigest) {
+			err = o.copyMultipart(ctx, c)
 		}
 	default:
-		err = o.parts(ctx, c)
+		err = o.copyMultipart(ctx, c)
 	}
 	if err != nil {
 		return err
 	}
 	o.copies = append(o.copies, v)
 	o.progress.Copied.Add(1)
-	if !o.retains || !o.versioned || v.Marker {
+	if v.Marker || !o.needsPlaceholders() {
 		return nil
 	}
 	return o.patience.retry(ctx, func() error { return o.liftPlaceholder(ctx, c.atDestination(v)) })
@@ -53,6 +53,10 @@ func placeholder() s3client.Retention {
 	return s3client.Retention{Mode: governance, Until: time.Date(2199, 12, 31, 23, 59, 58, 0, time.UTC)}
 }
 
+// needsPlaceholders reports whether a copy without a retention would get the default retention of the bucket.
+func (b *bucketImport) needsPlaceholders() bool { return b.retains && b.versioned }
+
+// liftPlaceholder removes the retention of a copy if it is the placeholder.
 func (o *objectImport) liftPlaceholder(ctx context.Context, v version) error {
 	v, err := o.to.head(ctx, v)
 	if err != nil || !v.Retention.Until.Equal(placeholder().Until) {
@@ -64,7 +68,9 @@ func (o *objectImport) liftPlaceholder(ctx context.Context, v version) error {
 // describeCopy returns what the destination should have, given what a GET or HEAD at the source has described.
 func (b *bucketImport) describeCopy(ctx context.Context, c copied, source version) (version, error) {
 	err := b.readTagsAndLocks(ctx, b.from, &source)
-	if b.retains && b.versioned && source.Retention.At(time.Now().Add(time.Second)).Mode == "" {
+	// A retention that ends within a second may be over when the copy is written.
+	unretained := source.Retention.At(time.Now().Add(time.Second)).Mode == ""
+	if unretained && b.needsPlaceholders() {
 		source.Retention = placeholder()
 	}
 	return c.atDestination(source), err
@@ -105,8 +111,8 @@ func orChanged(err error) error {
 	return err
 }
 
-// once copies a version with one PUT.
-func (b *bucketImport) once(ctx context.Context, c copied) error {
+// copyWhole copies a version with one PUT.
+func (b *bucketImport) copyWhole(ctx context.Context, c copied) error {
 	return b.transfer(ctx, func() error { return b.whole(ctx, c) })
 }
 
@@ -159,7 +165,7 @@ func (b *bucketImport) count(body s3client.Body, put func(s3client.Body) error) 
 	body.Reader = counted
 	err := put(body)
 	if err != nil {
-		b.progress.CopiedBytes.Add(-counted.n.Load())
+		b.progress.CopiedBytes.Add(-counted.n.Load())  // a retry counts them again
 		if cause := counted.err.Load(); cause != nil { // why the body was incomplete
 			err = fmt.Errorf("%s: %w", b.from.URL, *cause)
 		}

@@ -27,7 +27,7 @@ const (
 	Note    = "note"
 )
 
-// WrittenByClient is the reason of a Kept version that takes the place of nothing that the source has.
+// WrittenByClient is the reason of a Kept version that replaces nothing that the source has.
 const WrittenByClient = "a client has written it to Mini Ozone"
 
 // Difference is something in which the destination is not like the source.
@@ -53,8 +53,11 @@ func (d Difference) name() string { return d.Kind + " " + d.Subject }
 
 // printable quotes a name that could be mistaken for another part of a line, or that a terminal would interpret.
 func printable(name string) string {
-	if q := strconv.Quote(name); q[1:len(q)-1] != name || strings.Contains(name, ": ") || strings.HasSuffix(name, "*") {
-		return q
+	inQuotes := strconv.Quote(name)
+	needsEscapes := inQuotes != `"`+name+`"`
+	looksLikeSyntax := strings.Contains(name, ": ") || strings.HasSuffix(name, "*") // of Options.Accept
+	if needsEscapes || looksLikeSyntax {
+		return inQuotes
 	}
 	return name
 }
@@ -67,8 +70,7 @@ func accepted(lines []string, d Difference) bool {
 		if start, wildcard := strings.CutSuffix(line, "*"); wildcard && strings.HasPrefix(name, start) {
 			return true
 		}
-		rest, found := strings.CutPrefix(line, name)
-		return found && (rest == "" || strings.HasPrefix(rest, ": "))
+		return line == name || strings.HasPrefix(line, name+": ")
 	})
 }
 
@@ -76,7 +78,7 @@ func accepted(lines []string, d Difference) bool {
 func (im *importer) mayFix(d Difference) bool {
 	switch d.Kind {
 	case Outdated:
-		return !im.Restore
+		return !im.Restore // in a restore, whatever the destination has is newer
 	case Different:
 		return im.Overwrite
 	case Extra:
@@ -111,13 +113,15 @@ func (im *importer) found(ctx context.Context, d Difference, fix func() error) e
 
 // unchecked handles the error of a comparison, if there is one. It returns an error if the import must stop.
 func (im *importer) unchecked(ctx context.Context, d Difference, err error) error {
+	// The stores answer with errors of S3. An *ozerr.Error is an earlier decision to stop the import.
 	if _, stopped := errors.AsType[*ozerr.Error](err); err == nil || stopped {
 		return err
 	}
 	if stop := im.fatal(ctx, err); stop != nil && !errors.Is(stop, errChanged) {
 		return stop
 	}
-	d.Kind, d.Reason = Unchecked, s3client.Describe(err)
+	d.Kind = Unchecked
+	d.Reason = s3client.Describe(err)
 	return im.found(ctx, d, nil)
 }
 
@@ -128,12 +132,12 @@ func (im *importer) fatal(ctx context.Context, err error) error {
 		return im.failed(im.to, ctx.Err())
 	case errors.Is(err, errChanged):
 		return err
-	case hopeless(err):
+	case hopeless(err): // find out which store refuses
 		if down := im.reachable(ctx); down != nil {
 			return down
 		}
 		return im.failed(im.to, err)
-	case s3client.Status(err) == 0:
+	case s3client.Status(err) == 0: // there was no response, so a store may be down
 		return im.reachable(ctx)
 	}
 	return nil
@@ -155,17 +159,22 @@ func (im *importer) remember(d Difference, why string) {
 func (im *importer) whyLeft(d Difference, fixes bool) string {
 	im.mu.Lock()
 	defer im.mu.Unlock()
-	why, failed := im.failures[d.name()]
-	if !failed && fixes && !im.DryRun && len(im.failures) < maxFailures {
+	if why, failed := im.failures[d.name()]; failed {
+		return why
+	}
+	wouldHaveTried := fixes && !im.DryRun
+	allFailuresKnown := len(im.failures) < maxFailures
+	if wouldHaveTried && allFailuresKnown {
 		return "it may have changed during the import"
 	}
-	return why
+	return ""
 }
 
 func (im *importer) report(d Difference) {
 	im.mu.Lock()
 	defer im.mu.Unlock()
-	if !d.Accepted && d.Kind != Deleted && d.Kind != Note {
+	onlyInforms := d.Kind == Deleted || d.Kind == Note
+	if !d.Accepted && !onlyInforms {
 		im.left[d.Kind]++
 	}
 	if im.Report != nil {

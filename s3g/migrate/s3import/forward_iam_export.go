@@ -49,7 +49,9 @@ func (im *importer) withRoot(zipped []byte) ([]byte, error) {
 	name := im.From.AccessKey
 	_, isUser := users.Users[name]
 	_, isKey := users.Keys[name]
-	if isUser || isKey || im.From.SessionToken != "" {
+	// A permanent key that works, but is not in the export, must be the administrator's.
+	inExport := isUser || isKey
+	if inExport || im.From.SessionToken != "" {
 		return zipped, nil
 	}
 	if users.Policies["consoleAdmin"] == nil {
@@ -99,7 +101,10 @@ func (im *importer) sendUsers(ctx context.Context, zipped []byte) error {
 	if removed && refused { // the name of what was refused may be free now
 		return im.sendUsers(ctx, zipped)
 	}
-	if name := im.From.AccessKey; !im.DryRun && name != im.To.AccessKey && slices.Contains(result.Added.Users, name) {
+	// The key with which the import reads the source is now a user here too, which the operator may not expect.
+	name := im.From.AccessKey
+	addedSourceUser := !im.DryRun && slices.Contains(result.Added.Users, name)
+	if addedSourceUser && name != im.To.AccessKey {
 		return im.found(ctx, Difference{Kind: Note, Subject: "on the user " + name,
 			Reason: "it has the same rights as at the source. Disable it if no application needs it"}, nil)
 	}

@@ -215,7 +215,8 @@ func (im *importer) reachable(ctx context.Context) error {
 			continue
 		}
 		_, err := s.Core.ListBuckets(ctx)
-		if err != nil && (s3client.Status(err) == 0 || hopeless(err)) {
+		noResponse := err != nil && s3client.Status(err) == 0
+		if noResponse || hopeless(err) { // a key may lack the right to list buckets, and work all the same
 			return im.failed(s, err)
 		}
 	}
@@ -230,9 +231,11 @@ func (im *importer) failed(s *store, err error) error {
 	} else if errors.Is(err, context.Canceled) {
 		return ozerr.Wrap(ozerr.Canceled, err, "the import was interrupted. Run the same command again to continue")
 	}
-	code, reason := ozerr.Unavailable, s3client.Describe(err)
+	code := ozerr.Unavailable
+	reason := s3client.Describe(err)
+	keysRefused := hopeless(err) && s3client.Status(err) == http.StatusForbidden
 	switch {
-	case s == im.to && hopeless(err) && s3client.Status(err) == http.StatusForbidden:
+	case s == im.to && keysRefused:
 		code = ozerr.PermissionDenied
 		reason += " The keys for Mini Ozone come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
 	case hopeless(err):

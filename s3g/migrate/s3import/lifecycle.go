@@ -45,14 +45,15 @@ func usableRules(doc []byte) (usable []byte, unusable []string, err error) {
 			name := e.XMLName.Local
 			content := e.Content
 			action, known := ruleElements[name]
-			if !known || strings.Contains(content, "<ExpiredObjectAllVersions>true") || keepsTooMany(content) {
+			unsupportedOption := strings.Contains(content, "<ExpiredObjectAllVersions>true") || keepsTooMany(content)
+			if !known || unsupportedOption {
 				unusable = append(unusable, fmt.Sprintf("%s of the lifecycle rule %q", name, r.ID))
 				continue
 			}
 			acts = acts || action
 			fmt.Fprintf(&kept, "<%s>%s</%[1]s>", name, content)
 		}
-		if acts {
+		if acts { // a rule without an action is not valid
 			rules.WriteString("<Rule><ID>")
 			if err := xml.EscapeText(&rules, []byte(r.ID)); err != nil {
 				return nil, nil, err

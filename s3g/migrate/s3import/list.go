@@ -5,6 +5,7 @@ import (
 	"iter"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 
@@ -62,9 +63,9 @@ func (s *store) objects(ctx context.Context, bucket, prefix string, versions boo
 // or milliseconds, or an earlier one, as for AWS's multipart uploads. New versions do not change these dates.
 func oldestFirst(versions []version) {
 	slices.Reverse(versions)
-	for i := range versions[1:] {
-		if before := versions[i].Date; !versions[i+1].Date.After(before) {
-			versions[i+1].Date = before.Add(1)
+	for i := 1; i < len(versions); i++ {
+		if before := versions[i-1].Date; !versions[i].Date.After(before) {
+			versions[i].Date = before.Add(time.Nanosecond)
 		}
 	}
 }
@@ -93,7 +94,8 @@ func (s *store) find(ctx context.Context, bucket, key string, versions bool) ([]
 	} else if err == nil {
 		info, err = s.Core.StatObject(ctx, bucket, key, minio.StatObjectOptions{})
 	}
-	if s := s3client.Status(err); s == http.StatusNotFound || s == http.StatusBadRequest { // it cannot have such a key
+	status := s3client.Status(err)
+	if status == http.StatusNotFound || status == http.StatusBadRequest { // 400: the store cannot have such a key
 		return nil, nil
 	}
 	if err != nil {
@@ -148,13 +150,14 @@ func (f *finder) finish() (err error) {
 	return err
 }
 
+// advance moves to the next object of the listing. If nobody has requested the current one, passed gets its key.
 func (f *finder) advance() error {
 	if !f.taken {
 		f.passed(f.current.key)
 	}
 	o, err, more := f.next()
 	f.current = o
-	f.taken = !more
+	f.taken = !more // after the end, there is no key to pass
 	f.ended = !more
 	return err
 }

@@ -18,7 +18,7 @@ const ignorePublicACLs = `<PublicAccessBlockConfiguration><IgnorePublicAcls>true
 // hasMinIORules reports whether the source decides about access like MinIO. Stores like this one have its admin
 // API too, but follow AWS and therefore have public access blocks.
 func (b *bucketImport) hasMinIORules(ctx context.Context) (bool, error) {
-	if !b.minio || b.from == nil {
+	if !b.minio || b.from == nil { // for an export, there is no server to ask
 		return b.minio, nil
 	}
 	_, err := b.from.Send(ctx, request{Method: http.MethodGet, Bucket: b.name,
@@ -26,7 +26,7 @@ func (b *bucketImport) hasMinIORules(ctx context.Context) (bool, error) {
 	switch {
 	case minio.ToErrorResponse(err).Code == "NotImplemented":
 		return true, nil
-	case s3client.Status(err)/100 == 4:
+	case s3client.Status(err)/100 == 4: // such as "not found": the source knows the operation
 		return false, nil
 	}
 	return false, err

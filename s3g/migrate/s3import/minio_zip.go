@@ -66,7 +66,7 @@ func Unzipped(ctx context.Context, zipped []byte, files map[string][]byte, o Opt
 		buckets[bucket] = true
 	}
 	return im.run(func() error {
-		if buckets["iam-assets"] {
+		if buckets["iam-assets"] { // the folder of an export of users
 			return im.compareUsers(ctx, zipped)
 		}
 		return im.compareBuckets(ctx, slices.Sorted(maps.Keys(buckets)))
@@ -105,6 +105,7 @@ func Export(ctx context.Context, from Endpoint, buckets []string, to io.Writer) 
 	return w.Close()
 }
 
+// exportSetting adds a setting to an export. A policy in AWS's language gets a second file that says so.
 func exportSetting(w *zip.Writer, bucket, file string, doc []byte) error {
 	ofMinIO := true
 	if file == "policy.json" {

@@ -28,9 +28,10 @@ type pieces struct {
 // request returns the request with which the source sends a piece of a version.
 func (p pieces) request(v version, method string, index int) request {
 	r := v.Request(method, "")
-	if from := int64(index) * p.size; p.size == 0 {
+	if p.size == 0 {
 		r.Query.Set("partNumber", strconv.Itoa(index+1))
-	} else if p.total > 0 {
+	} else if p.total > 0 { // an empty object has no valid range
+		from := int64(index) * p.size
 		r.Header.Set("Range", fmt.Sprintf("bytes=%d-%d", from, min(from+p.size, p.total)-1))
 	}
 	return r
@@ -43,8 +44,10 @@ var usualSizes = []int64{8, 5, 16, 10, 15, 64, 50, 32, 100, 128, 25, 20, 256, 50
 // source does not return them: the part size of a well-known client, or else equal parts.
 func guessPieces(total int64, count int) pieces {
 	p := pieces{count: count, size: max(1, (total+int64(count)-1)/int64(count)), total: total}
-	for _, size := range usualSizes {
-		if size <<= 20; count > 1 && (total+size-1)/size == int64(count) {
+	for _, mebibytes := range usualSizes {
+		size := mebibytes << 20
+		partsNeeded := (total + size - 1) / size
+		if count > 1 && partsNeeded == int64(count) {
 			p.size = size
 			break
 		}
@@ -56,14 +59,15 @@ func guessPieces(total int64, count int) pieces {
 func partCount(etag string) int {
 	_, after, _ := strings.Cut(etag, "-")
 	n, err := strconv.Atoi(after)
-	if err != nil || n < 1 || n > 10000 {
+	possible := n >= 1 && n <= 10000 // S3's limit of parts
+	if err != nil || !possible {
 		return 1
 	}
 	return n
 }
 
-// parts copies a version as a multipart upload.
-func (b *bucketImport) parts(ctx context.Context, c copied) error {
+// copyMultipart copies a version as a multipart upload.
+func (b *bucketImport) copyMultipart(ctx context.Context, c copied) error {
 	var p pieces
 	var upload *s3client.Upload
 	err := b.patience.retry(ctx, func() error {
@@ -90,15 +94,17 @@ func (b *bucketImport) parts(ctx context.Context, c copied) error {
 		upload.Abort(context.WithoutCancel(ctx))
 	}
 	if minio.ToErrorResponse(err).Code == "EntityTooSmall" { // parts of any size were appended to the object
-		return b.once(ctx, c)
+		return b.copyWhole(ctx, c)
 	}
 	return err
 }
 
 // layout returns the parts of a version.
 func (b *bucketImport) layout(ctx context.Context, c copied) (p pieces, err error) {
+	// The response to a HEAD of the first part has the number of parts.
 	resp, err := b.get(ctx, pieces{}.request(c.version, http.MethodHead, 0), c.ETag)
-	if s := s3client.Status(err); s >= 400 && s < 500 && !errors.Is(err, errChanged) { // it does not know the parameter
+	refused := s3client.Status(err)/100 == 4
+	if refused && !errors.Is(err, errChanged) { // the source does not know the parameter partNumber
 		resp, err = b.get(ctx, c.Request(http.MethodHead, ""), c.ETag)
 	}
 	if err != nil {
@@ -146,9 +152,10 @@ func (b *bucketImport) copyParts(ctx context.Context, c copied, upload *s3client
 	case size != c.Size:
 		return fmt.Errorf("the parts have %d bytes, the object has %d", size, c.Size)
 	case joinedETag(upload.Parts) == c.ETag:
+		return nil
 	case !p.opaque && p.size == 0:
 		return errors.New("the copied parts do not match the ETag of the object")
-	default:
+	default: // the part size was guessed, or the ETags are no MD5s, so the difference proves nothing
 		b.progress.Unchecked.Add(1)
 	}
 	return nil

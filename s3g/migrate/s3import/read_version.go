@@ -35,12 +35,14 @@ func (b *bucketImport) confirmLocks(ctx context.Context, s *store, v version) er
 			continue
 		}
 		_, err := s.Send(ctx, v.Request(http.MethodGet, name))
-		if s3client.Status(err) == http.StatusForbidden {
+		status := s3client.Status(err)
+		if status == http.StatusForbidden {
 			e := minio.ToErrorResponse(err)
 			e.Message = "The key for " + s.URL + " needs s3:GetObjectRetention and s3:GetObjectLegalHold."
 			return e
-		} else if status := s3client.Status(err); err != nil &&
-			status != http.StatusNotFound && status != http.StatusBadRequest { // no lock
+		}
+		noLock := status == http.StatusNotFound || status == http.StatusBadRequest
+		if err != nil && !noLock {
 			return err
 		}
 	}

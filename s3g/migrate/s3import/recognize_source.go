@@ -26,10 +26,11 @@ const minioOwner = "02d6176db174dc93cb1b899f7c6078f08654445fe8cf1b6ce98d8855f66b
 func (im *importer) findMinIO(ctx context.Context) error {
 	_, err := im.from.admin.Send(ctx, http.MethodGet, "info", nil, nil)
 	_, known := errors.AsType[*api.Error](err)
-	if im.minio = err == nil || known; im.minio {
+	im.minio = err == nil || known // even a refusal shows that the API exists
+	if im.minio {
 		return nil
 	}
-	if errors.Is(err, api.ErrNoAPI) {
+	if errors.Is(err, api.ErrNoAPI) { // every MinIO shows the same owner in its list of buckets
 		var list []byte
 		list, err = im.rawBucketList(ctx)
 		im.minio = bytes.Contains(list, []byte(minioOwner))
@@ -93,11 +94,12 @@ func (im *importer) confirmSource(ctx context.Context) error {
 	if err != nil && s3client.Status(err) != http.StatusForbidden {
 		return im.failed(im.from, err)
 	}
-	if len(ours) == 0 || slices.ContainsFunc(ours, func(here minio.BucketInfo) bool {
+	canBeCopy := func(here minio.BucketInfo) bool {
 		return slices.ContainsFunc(theirs, func(b minio.BucketInfo) bool {
 			return b.Name == here.Name && !b.CreationDate.After(here.CreationDate)
 		})
-	}) {
+	}
+	if len(ours) == 0 || slices.ContainsFunc(ours, canBeCopy) {
 		return nil
 	}
 	return ozerr.New(ozerr.InvalidArgument, "nothing was changed, because %s lists no bucket that is older than its "+

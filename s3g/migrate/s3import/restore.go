@@ -49,13 +49,15 @@ func (im *importer) restorePolicies(ctx context.Context, outcome error) error {
 	defer cancel()
 	for _, b := range im.created {
 		err := b.restorePolicy(ctx)
-		if err != nil && (outcome == nil || errors.Is(outcome, Incomplete)) {
+		nothingWorse := outcome == nil || errors.Is(outcome, Incomplete)
+		if err != nil && nothingWorse {
 			outcome = fmt.Errorf("bucket %s lacks its policy or its public access block: %w", b.name, err)
 		}
 	}
 	return outcome
 }
 
+// restorePolicy sets the policy of the source, if it has one, and asks the operator to review it.
 func (b *bucketImport) restorePolicy(ctx context.Context) error {
 	want, _, err := b.usableSetting(ctx, "policy")
 	if want == nil {
@@ -88,5 +90,9 @@ func (b *bucketImport) setPolicyDespite(ctx context.Context, policy, block []byt
 	if err := set("policy", policy); s3client.Status(err) != http.StatusForbidden || bytes.Equal(lifted, block) {
 		return err
 	}
-	return cmp.Or(set("publicAccessBlock", lifted), set("policy", policy), set("publicAccessBlock", block))
+	// The block must come back even if a step fails.
+	liftErr := set("publicAccessBlock", lifted)
+	policyErr := set("policy", policy)
+	blockErr := set("publicAccessBlock", block)
+	return cmp.Or(liftErr, policyErr, blockErr)
 }

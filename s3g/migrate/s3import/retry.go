@@ -23,13 +23,17 @@ func (p patience) retry(ctx context.Context, f func() error) error {
 	for {
 		err := f()
 		pause := backoff.Next()
-		if err == nil || ctx.Err() != nil || !temporary(err) || time.Now().Add(pause).After(end) ||
-			!ticks.Sleep(ctx, pause) {
+		if err == nil || !temporary(err) {
+			return err
+		}
+		timeIsUp := ctx.Err() != nil || time.Now().Add(pause).After(end)
+		if timeIsUp || !ticks.Sleep(ctx, pause) {
 			return err
 		}
 	}
 }
 
+// temporary reports whether the same request may succeed if it is repeated.
 func temporary(err error) bool {
 	var e minio.ErrorResponse
 	var admin *api.Error
@@ -47,9 +51,13 @@ func temporary(err error) bool {
 	case "BadDigest", "RequestTimeout", "IncompleteBody":
 		return true
 	}
-	return e.StatusCode == http.StatusTooManyRequests ||
-		(e.StatusCode >= 500 && e.StatusCode != http.StatusNotImplemented &&
-			e.StatusCode != http.StatusInsufficientStorage)
+	switch e.StatusCode {
+	case http.StatusTooManyRequests:
+		return true
+	case http.StatusNotImplemented, http.StatusInsufficientStorage:
+		return false
+	}
+	return e.StatusCode >= http.StatusInternalServerError
 }
 
 // hopeless reports whether all further requests would fail in the same way.

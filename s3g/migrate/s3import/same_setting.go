@@ -18,9 +18,13 @@ func sameSetting(a, b []byte) bool {
 		return canonicalJSON(x) == canonicalJSON(y)
 	}
 	var v, w element
-	return xml.Unmarshal(a, &v) == nil && xml.Unmarshal(b, &w) == nil && slices.Equal(v.content(), w.content())
+	if xml.Unmarshal(a, &v) != nil || xml.Unmarshal(b, &w) != nil {
+		return false
+	}
+	return slices.Equal(v.content(), w.content())
 }
 
+// canonicalJSON returns a text for a decoded value that does not depend on the order of its fields and items.
 func canonicalJSON(value any) string {
 	var parts []string
 	switch v := value.(type) {
@@ -46,10 +50,18 @@ type element struct {
 	Children []element `xml:",any"`
 }
 
-// content describes what is in an element, sorted. Filter and And only wrap conditions, and are optional in places.
+// textMatters reports whether the text of an element means more than its absence.
+func (e *element) textMatters() bool {
+	switch e.XMLName.Local {
+	case "Prefix", "Key", "Value": // users choose these, so even " " and "false" count
+		return e.Text != ""
+	}
+	return strings.TrimSpace(e.Text) != "" && e.Text != "false"
+}
+
+// content describes what is in an element, sorted. Filter and And only wrap conditions, and are sometimes optional.
 func (e *element) content() (parts []string) {
-	free := e.XMLName.Local == "Prefix" || e.XMLName.Local == "Key" || e.XMLName.Local == "Value" // any text counts
-	if len(e.Children) == 0 && e.Text != "" && (free || (strings.TrimSpace(e.Text) != "" && e.Text != "false")) {
+	if len(e.Children) == 0 && e.textMatters() {
 		if date, err := time.Parse(time.RFC3339, e.Text); err == nil && e.XMLName.Local == "Date" {
 			return []string{date.UTC().String()}
 		}
@@ -59,7 +71,9 @@ func (e *element) content() (parts []string) {
 		return []string{strconv.Quote(e.Text)}
 	}
 	for _, child := range e.Children {
-		switch name, content := child.XMLName.Local, child.content(); {
+		name := child.XMLName.Local
+		content := child.content()
+		switch {
 		case name == "Filter" || name == "And":
 			parts = append(parts, content...)
 		case content != nil && !strings.EqualFold(name, "id"):

@@ -29,7 +29,10 @@ type settings interface {
 // the setting, and the check reports this.
 func (b *bucketImport) compareSettings(ctx context.Context, names []string) error {
 	for _, name := range names {
-		if (name == "quota" && !b.minio) || (name == "publicAccessBlock" && b.minioRules) {
+		if name == "quota" && !b.minio { // only MinIO's admin API has quotas
+			continue
+		}
+		if name == "publicAccessBlock" && b.minioRules { // MinIO has none, and the one here comes from ignoreACLs
 			continue
 		}
 		if name == "policy" && b.Restore { // see restorePolicies
@@ -60,7 +63,9 @@ func (b *bucketImport) compareSetting(ctx context.Context, d Difference) error {
 	if err != nil {
 		return err
 	}
-	if b.Restore && (want != nil || omitted != nil) && !b.restoresSetting(d, want) {
+	sourceHasSetting := want != nil || omitted != nil
+	restoring := b.Restore && sourceHasSetting
+	if restoring && !b.restoresSetting(d, want) {
 		return nil
 	}
 	for _, part := range omitted {
@@ -69,12 +74,13 @@ func (b *bucketImport) compareSetting(ctx context.Context, d Difference) error {
 			return err
 		}
 	}
+	offHere := have == nil || versioningStatus(have) == minio.Suspended // versioning cannot be removed
 	switch {
-	case want == nil && (have == nil || versioningStatus(have) == minio.Suspended), sameSetting(want, have):
+	case want == nil && offHere, sameSetting(want, have):
 		return nil
 	case want == nil:
 		d.Kind = Extra
-	case have == nil, d.Setting == "object-lock" && !hasDefaultRetention(have):
+	case have == nil, d.Setting == "object-lock" && !hasDefaultRetention(have): // enableProtection sets a bare lock
 		d.Kind = Missing
 	default:
 		d.Kind = Different
@@ -91,12 +97,12 @@ func (b *bucketImport) replaceSetting(ctx context.Context, d Difference, have, w
 	}
 	err := set(want)
 	status := s3client.Status(err)
-	if refused := status == http.StatusBadRequest || status == http.StatusNotImplemented; !refused ||
-		d.Kind != Different || accepted(b.Accept, d) {
+	refused := status == http.StatusBadRequest || status == http.StatusNotImplemented
+	hasOutdated := d.Kind == Different && !accepted(b.Accept, d)
+	if !refused || !hasOutdated {
 		return err
 	}
-	onlyGrants := d.Setting == "policy" && (b.minioRules || !bytes.Contains(have, []byte(`"Deny"`)))
-	if onlyGrants || d.Setting == "cors" || d.Setting == "lifecycle" {
+	if b.saferWithout(d.Setting, have) {
 		if err := set(nil); err != nil {
 			return err
 		}
@@ -106,17 +112,27 @@ func (b *bucketImport) replaceSetting(ctx context.Context, d Difference, have, w
 	return err
 }
 
+// saferWithout reports whether a setting only grants access or deletes objects, so that its removal risks nothing.
+func (b *bucketImport) saferWithout(name string, doc []byte) bool {
+	if name == "policy" { // on MinIO, a bucket policy denies users nothing
+		return b.minioRules || !bytes.Contains(doc, []byte(`"Deny"`))
+	}
+	return name == "cors" || name == "lifecycle"
+}
+
 // usableSetting returns as much of a setting of the source as the destination can have, and describes the rest.
 func (b *bucketImport) usableSetting(ctx context.Context, name string) (doc []byte, omitted []string, err error) {
 	files, _ := b.settings.(exported)
-	switch doc, err = b.settings.setting(ctx, b.name, name); {
+	inMinIOLanguage := b.minioRules && files[b.name+awsPolicyFile] == nil // an export can mark a policy as AWS's
+	doc, err = b.settings.setting(ctx, b.name, name)
+	switch {
 	case name == "policy" && b.Policy != nil:
 		return b.Policy, nil, nil
 	case doc == nil || err != nil:
 		return nil, nil, err
 	case name == "lifecycle":
 		return usableRules(doc)
-	case name == "policy" && b.minioRules && files[b.name+awsPolicyFile] == nil:
+	case name == "policy" && inMinIOLanguage:
 		return usablePolicy(doc)
 	case name == "replication":
 		return nil, []string{"setting replication"}, nil
@@ -197,7 +213,9 @@ func configured(name string, doc []byte) ([]byte, error) {
 	}
 	// Ceph answers with these documents for a bucket without the settings.
 	hasRule := slices.ContainsFunc(root.Children, func(e element) bool { return e.XMLName.Local == "Rule" })
-	if (name == "replication" && !hasRule) || (name == "publicAccessBlock" && root.content() == nil) {
+	noReplication := name == "replication" && !hasRule
+	blocksNothing := name == "publicAccessBlock" && root.content() == nil
+	if noReplication || blocksNothing {
 		return nil, nil
 	}
 	return doc, nil
@@ -205,19 +223,22 @@ func configured(name string, doc []byte) ([]byte, error) {
 
 // set sets a configuration of a bucket, or removes it if doc is nil.
 func (s *store) set(ctx context.Context, bucket, name string, doc []byte) error {
-	if doc == nil { // these have no DELETE
+	if doc == nil { // these settings have no DELETE, and are removed with an empty document; for others, doc stays nil
 		doc = map[string][]byte{
 			"notification": []byte("<NotificationConfiguration/>"), "logging": []byte("<BucketLoggingStatus/>"),
 			"versioning": versioningDocument(minio.Suspended), "quota": api.NewQuota(0).JSON(),
 		}[name]
 	}
 	r := request{Method: http.MethodDelete, Bucket: bucket, Query: url.Values{name: {""}}}
-	switch sum := md5.Sum(doc); {
+	switch {
 	case name == "quota":
 		_, err := s.admin.Send(ctx, http.MethodPut, "set-bucket-quota", url.Values{"bucket": {bucket}}, doc)
 		return err
 	case doc != nil:
-		r.Method, r.Body, r.Size = http.MethodPut, bytes.NewReader(doc), int64(len(doc))
+		r.Method = http.MethodPut
+		r.Body = bytes.NewReader(doc)
+		r.Size = int64(len(doc))
+		sum := md5.Sum(doc)
 		r.Header = http.Header{"Content-Md5": {base64.StdEncoding.EncodeToString(sum[:])}}
 	case name == "object-lock":
 		return errLockStays
