@@ -72,7 +72,7 @@ func addKey(c *call) (task, error) {
 		Expiration           time.Time
 		Comment              string // older clients
 	}
-	if err := c.read(true, &in); err != nil {
+	if err := c.readEncrypted(&in); err != nil {
 		return nil, err
 	}
 	in.TargetUser = cmp.Or(in.TargetUser, c.self())
@@ -102,7 +102,7 @@ func (c *call) owner() (*iam.Identity, string) {
 	c.Name("AccessKeyId", id)
 	u := c.state.AccessKeyOwner(id)
 	if u == nil {
-		c.Form.Set("UserName", "*")
+		c.Form.Set("UserName", "*") // only a caller with rights to all users learns that the key does not exist
 		return nil, id
 	}
 	c.Form.Set("UserName", u.Name)
@@ -148,10 +148,11 @@ func removeKey(c *call) (task, error) {
 
 func updateKey(c *call) (task, error) {
 	var in keyUpdate
-	change := c.changeKey(in.apply)
+	change := c.changeKey(in.apply) // in is filled in below, after the caller has been authorized
 	c.needs = c.needsFor(c.Form.Get("UserName"))
 	return func() (any, error) {
-		if err := c.read(true, &in); err != nil { // this is slow, and other changes of IAM would have to wait
+		// Decrypting is slow. Within the change, it would make other changes of IAM wait.
+		if err := c.readEncrypted(&in); err != nil {
 			return nil, err
 		}
 		return change()
@@ -170,7 +171,7 @@ type keyUpdate struct {
 func (in *keyUpdate) apply(u *iam.Identity, n int) error {
 	k := &u.AccessKeys[n]
 	details := u.AccessKeyDetails[u.AccessKeys[n].ID]
-	k.Secret = in.NewSecretKey
+	k.Secret = in.NewSecretKey // "" keeps the stored secret
 	if in.NewStatus != "" {
 		k.Inactive = in.NewStatus == api.Off || in.NewStatus == api.Disabled // some clients send that of users
 		if err := u.CheckActivation(k); err != nil {
@@ -278,12 +279,10 @@ func listKeys(c *call) (task, error) {
 // of them.
 func listAllKeys(c *call) (task, error) {
 	wanted := c.Query["users"]
-	switch {
-	case len(wanted) > 0:
-	case c.Query.Get("all") == "true":
+	if len(wanted) == 0 && c.Query.Get("all") == "true" {
 		wanted = names(c.state.All(iam.User))
 		c.needs = []need{{action: "iam:ListAccessKeys", user: "*"}}
-	default:
+	} else if len(wanted) == 0 {
 		wanted = []string{c.self()}
 	}
 	for _, name := range wanted {

@@ -34,17 +34,21 @@ type task func() (any, error)
 // file is a response that is a zip file.
 type file []byte
 
+// execute parses, authorizes and runs an operation.
 func (c *call) execute(op *operation) (any, error) {
 	if op.encrypted && c.Secret == "" {
 		return nil, errOpen
 	}
+	// Some operations must decrypt their body to learn what to authorize. That is expensive, so callers who cannot
+	// have the right for any resource are refused first.
 	possible := func(action string) bool {
 		return c.iam.Possible(c.Request, action, cmp.Or(aliases[action], op.alias))
 	}
 	if len(op.before) > 0 && !slices.ContainsFunc(op.before, possible) {
 		return nil, s3err.AccessDenied
 	}
-	if len(op.needs) == 0 || strings.HasPrefix(op.needs[0], "iam:") { // traces also work while om does not respond
+	// Only operations on IAM read its state, so that traces also work while om does not respond.
+	if len(op.needs) == 0 || strings.HasPrefix(op.needs[0], "iam:") {
 		if err := c.readState(); err != nil {
 			return nil, err
 		}
@@ -69,22 +73,22 @@ func (c *call) derive(f func(secret string, document []byte) ([]byte, error), do
 	return f(c.Secret, document)
 }
 
-// read parses the document of the request, after decrypting it if it is encrypted.
-func (c *call) read(encrypted bool, v any) error {
-	text := c.Body
-	if encrypted {
-		if c.Secret == "" {
-			return errOpen
-		}
-		var err error
-		text, err = c.derive(api.Decrypt, text)
-		if errors.Is(err, api.ErrSecret) {
-			return s3err.InvalidRequest.Wrap(err).With("The body is not encrypted with the secret key of the caller.")
-		}
-		if err != nil {
-			return err
-		}
+// readEncrypted decrypts and parses the document of the request.
+func (c *call) readEncrypted(v any) error {
+	if c.Secret == "" {
+		return errOpen
 	}
+	text, err := c.derive(api.Decrypt, c.Body)
+	if errors.Is(err, api.ErrSecret) {
+		return s3err.InvalidRequest.Wrap(err).With("The body is not encrypted with the secret key of the caller.")
+	}
+	if err != nil {
+		return err
+	}
+	return parseDocument(text, v)
+}
+
+func parseDocument(text []byte, v any) error {
 	if err := s3json.Unmarshal(text, v); err != nil {
 		return s3err.InvalidRequest.Wrap(err).With("The body is not a valid JSON document.")
 	}

@@ -37,7 +37,7 @@ func exportIAM(c *call) (task, error) {
 		defer done()
 		e := &exporter{call: c, State: c.state, IAM: api.NewIAM()}
 		err = e.addAll()
-		if err == nil && e.omitted {
+		if err == nil && e.omitted { // add a complete export for Mini Ozone, in a file that MinIO ignores
 			e.Own = api.NewIAM()
 			err = (&exporter{call: c, State: c.state, IAM: e.Own, own: true}).addAll()
 		}
@@ -80,7 +80,8 @@ func (e *exporter) document(text string) json.RawMessage {
 			return document
 		}
 	}
-	if e.omitted = !e.own; e.omitted {
+	if !e.own { // MinIO would give the policy another meaning
+		e.omitted = true
 		return nil
 	}
 	document, _ := json.Marshal(ofAWS{text}) // a string can always be encoded
@@ -113,8 +114,7 @@ func (e *exporter) attached(i *iam.Identity) (api.Attached, bool) {
 	var names []string
 	for _, arn := range i.Attached {
 		p := e.Policy(arn)
-		// The reader would take a hidden name, or the parts of a name with a comma, for other policies.
-		if p == nil || e.PolicyNamed(p.Name) != p || strings.Contains(p.Name, ",") || !e.addPolicy(p) {
+		if !e.canName(p) || !e.addPolicy(p) {
 			complete = false
 			continue
 		}
@@ -123,8 +123,17 @@ func (e *exporter) attached(i *iam.Identity) (api.Attached, bool) {
 	return api.Attached{Version: 1, Policies: strings.Join(names, ",")}, complete
 }
 
+// canName reports whether the reader of the export finds p, which may be nil, by its name. The reader would take a
+// hidden name, or the parts of a name with a comma, for other policies.
+func (e *exporter) canName(p *iam.Policy) bool {
+	if p == nil {
+		return false
+	}
+	return e.PolicyNamed(p.Name) == p && !strings.Contains(p.Name, ",")
+}
+
 // addGroup adds a group. MinIO ignores the status of a group in an import, so a disabled one has no policies there,
-// and its members are disabled.
+// and its users are disabled.
 func (e *exporter) addGroup(g *iam.Identity) {
 	members := names(e.Members(g.Name))
 	e.IAM.Groups[g.Name] = api.Group{Version: 1, Status: status(g), Members: members, UpdatedAt: g.Created}
@@ -135,6 +144,8 @@ func (e *exporter) addGroup(g *iam.Identity) {
 	}
 }
 
+// addUser adds a user and its access keys; of root, only the keys. A user whose rights the export cannot express is
+// disabled in it, because a missing Deny would give the user more rights.
 func (e *exporter) addUser(u *iam.Identity) error {
 	for _, k := range u.AccessKeys {
 		if err := e.addKey(u, k.ID, k.Inactive); err != nil {
@@ -148,7 +159,10 @@ func (e *exporter) addUser(u *iam.Identity) error {
 	for _, name := range u.Groups {
 		if g := e.Identity(iam.Group, name); g != nil {
 			_, ofGroup := e.attached(g)
-			complete = complete && ofGroup && (e.own || !g.Disabled)
+			losesStatus := g.Disabled && !e.own // MinIO ignores the status of an imported group
+			if !ofGroup || losesStatus {
+				complete = false
+			}
 		}
 	}
 	secret, err := secretOf(e.call, u.Name)
@@ -191,7 +205,7 @@ func (e *exporter) addKey(u *iam.Identity, id string, off bool) error {
 		if k.SessionPolicy = e.document(details.Policy); k.SessionPolicy != nil {
 			k.Claims["sa-policy"] = "embedded-policy"
 		} else {
-			off = true
+			off = true // without its policy, the key would have all rights of its user
 		}
 	}
 	if off {

@@ -14,7 +14,10 @@ func (i *importer) addKey(name string, k api.Key) error {
 	owner := i.state.AccessKeyOwner(name)
 	if reason := i.parentless(k.Parent); reason != "" {
 		i.unsupported(api.KeyEntity, name, "%s", reason)
-		if owner != nil && (owner.Name != k.Parent || i.iam.IsRoot(owner.Name)) {
+		if owner == nil {
+			return nil
+		}
+		if owner.Name != k.Parent || i.iam.IsRoot(owner.Name) {
 			delete(i.Keys, name) // an earlier key with this name is now extra
 		}
 		return nil
@@ -54,9 +57,12 @@ func (i *importer) addKey(name string, k api.Key) error {
 func (i *importer) parentless(user string) string {
 	_, listed := i.Users[user]
 	switch {
-	case i.users[user], i.iam.IsRoot(user) && (!listed || i.administers(user)):
+	case i.users[user]:
 		return ""
 	case i.iam.IsRoot(user):
+		if !listed || i.administers(user) { // MinIO's export does not list its administrator
+			return ""
+		}
 		return "its user " + user + " has the name of the administrator here, but may have fewer rights. " +
 			"If this is the administrator of MinIO, give both the same password during the import"
 	case listed:
@@ -87,7 +93,8 @@ func (i *importer) administers(user string) bool {
 	// MinIO's own administrator is listed with consoleAdmin, but a change of that policy does not limit it.
 	hasRootSecret := slices.Contains(i.result.Added.Users, user)
 	text, err := exportedPolicy(i.Policies["consoleAdmin"])
-	return hasRootSecret || (err == nil && text == iam.BuiltInPolicy("consoleAdmin").Document())
+	policyUnchanged := err == nil && text == iam.BuiltInPolicy("consoleAdmin").Document()
+	return hasRootSecret || policyUnchanged
 }
 
 // limitOf returns the policy that limits the rights of a key, "" for none.
@@ -96,6 +103,7 @@ func limitOf(k *api.Key) (string, error) {
 	case !noPolicy(k.SessionPolicy):
 		return exportedPolicy(k.SessionPolicy)
 	case len(k.SessionPolicy) <= len("null") && k.Claims["sa-policy"] == "embedded-policy":
+		// The claim says that the key is limited, but the policy is missing, null or {}.
 		return "", errors.New("the export has no policy for it")
 	}
 	return "", nil
@@ -107,7 +115,8 @@ func (i *importer) compareKey(owner *iam.Identity, parent string, wanted *client
 	if owner == nil {
 		return nil, nil
 	}
-	here, inactive := owner.AccessKeyDetails[wanted.ID], owner.AccessKeys[owner.AccessKeyIndex(wanted.ID)].Inactive
+	here := owner.AccessKeyDetails[wanted.ID]
+	inactive := owner.AccessKeys[owner.AccessKeyIndex(wanted.ID)].Inactive
 	secret, err := secretOf(i.call, wanted.ID)
 	return map[string]bool{
 		"user": owner.Name != parent, "status": inactive != wanted.Inactive, "name": here.Name != details.Name,
@@ -124,7 +133,8 @@ func replaceKey(u *iam.Identity, parent string, wanted *client.AccessKey, detail
 	case u.Name != parent:
 		u.AccessKeys = slices.Delete(u.AccessKeys, n, n+1)
 	default:
-		u.AccessKeys[n].Secret, u.AccessKeys[n].Inactive = wanted.Secret, wanted.Inactive
+		u.AccessKeys[n].Secret = wanted.Secret
+		u.AccessKeys[n].Inactive = wanted.Inactive
 		u.AccessKeyDetails[wanted.ID] = details
 	}
 	return nil

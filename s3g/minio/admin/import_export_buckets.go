@@ -46,7 +46,7 @@ func importBuckets(c *call) (any, error) {
 			s.IsSet = true
 		}
 	}
-	if result.Buckets["iam-assets"] != nil {
+	if result.Buckets["iam-assets"] != nil { // the folder of an export of users
 		return nil, s3err.InvalidRequest.With("This file has users. Import it with \"mc admin cluster iam import\".")
 	}
 	o := s3import.Options{To: c.endpoint(), Overwrite: c.Query.Get("overwrite") == "true",
@@ -59,8 +59,8 @@ func importBuckets(c *call) (any, error) {
 				status.Error = strings.TrimPrefix(status.Error+"; "+d.String(), "; ")
 			}
 		}}
-	if err := s3import.Unzipped(c.ctx, c.Body, files, o, new(s3import.Progress)); err != nil &&
-		ozerr.CodeOf(err) != s3import.Incomplete {
+	err = s3import.Unzipped(c.ctx, c.Body, files, o, new(s3import.Progress))
+	if err != nil && ozerr.CodeOf(err) != s3import.Incomplete { // remaining differences are in the result
 		return nil, err
 	}
 	return result, nil

@@ -119,7 +119,8 @@ func (i *importer) findHiddenPolicies() {
 	for _, holder := range slices.Concat(i.state.All(iam.User), i.state.All(iam.Group), i.state.All(iam.Role)) {
 		for _, arn := range slices.Concat(holder.Attached, []string{holder.Boundary}) {
 			p := i.state.Policy(arn)
-			if p != nil && !holder.OfRoot && i.state.PolicyNamed(p.Name).Document() != p.Document() {
+			isHidden := p != nil && i.state.PolicyNamed(p.Name).Document() != p.Document()
+			if isHidden && !holder.OfRoot {
 				i.unsupported(api.PolicyEntity, fmt.Sprintf("%s of the %s %s", p.Name, holder.Kind, holder.Name),
 					"it is still the built-in policy. Detach it and attach it again to get the imported one")
 			}
@@ -140,7 +141,8 @@ func (i *importer) findExtras() error {
 		for _, k := range u.AccessKeys {
 			check(api.KeyEntity, k.ID, has(i.Keys, k.ID) || k.ID == i.AccessKey)
 		}
-		check(api.UserEntity, u.Name, has(i.Users, u.Name) || i.iam.IsRoot(u.Name) || u.Name == i.Caller.User)
+		isProtected := i.iam.IsRoot(u.Name) || u.Name == i.Caller.User
+		check(api.UserEntity, u.Name, has(i.Users, u.Name) || isProtected)
 	}
 	for _, g := range i.state.All(iam.Group) {
 		check(api.GroupEntity, g.Name, has(i.Groups, g.Name))
@@ -160,13 +162,17 @@ func has[T any](entities map[string]T, name string) bool {
 
 // eachByName calls f for each entity. Before each call, and at the end, i.state has the changes so far.
 func eachByName[T any](i *importer, entities map[string]T, f func(name string, entity T) error) error {
-	err := i.readState()
+	if err := i.readState(); err != nil {
+		return err
+	}
 	for _, name := range slices.Sorted(maps.Keys(entities)) {
-		if err == nil {
-			err = cmp.Or(f(name, entities[name]), i.readState())
+		importErr := f(name, entities[name])
+		readErr := i.readState()
+		if err := cmp.Or(importErr, readErr); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 func (i *importer) unsupported(entity, name, reason string, args ...any) {
@@ -184,9 +190,12 @@ func (i *importer) reconcile(entity, name string, differs map[string]bool, write
 		if len(differs) == 0 {
 			return true, nil
 		}
-		d.Kind, d.Reason = api.Different, strings.Join(slices.Sorted(maps.Keys(differs)), ", ")
+		d.Kind = api.Different
+		d.Reason = strings.Join(slices.Sorted(maps.Keys(differs)), ", ")
 	}
-	if !i.dryRun && (d.Kind == api.Missing || i.overwrite) {
+	mayWrite := d.Kind == api.Missing || i.overwrite
+	if mayWrite && !i.dryRun {
+		// If only this entity is refused, the import reports it and goes on. Any other error ends the import.
 		err := write()
 		if e, ok := errors.AsType[*ozerr.Error](err); ok && e.Code == ozerr.InvalidArgument {
 			d.Refusal = e.Message
@@ -200,21 +209,25 @@ func (i *importer) reconcile(entity, name string, differs map[string]bool, write
 	return i.dryRun, nil
 }
 
-// placeholder takes the place of a policy that cannot be copied. Tokens of single sign-on still name the policy. They
+// placeholder stands in for a policy that cannot be copied. Tokens of single sign-on still name the policy. They
 // would otherwise lose its Deny, or get the rights of a built-in policy or of an earlier copy.
 const placeholder = `{"Version":"` + authz.MinIOVersion + `","Statement":[` +
 	`{"Sid":"CouldNotBeImported","Effect":"Deny","Action":["*"],"Resource":["arn:aws:s3:::*"]}]}`
 
+// addPolicy imports a policy. One that cannot be copied is replaced by a placeholder that denies everything, unless
+// leaving it out can give nobody more rights.
 func (i *importer) addPolicy(name string, document json.RawMessage) error {
 	old := i.state.PolicyNamed(name)
 	text, refusal := exportedPolicy(document)
 	if strings.Contains(name, "/") { // it would look like a path in an ARN
 		refusal = errors.New("its name has a slash")
 	}
-	if old != nil && old.BuiltIn() && old.Document() == text && !i.attached(name) {
+	isBuiltIn := old != nil && old.BuiltIn()
+	sameAsBuiltIn := isBuiltIn && old.Document() == text
+	if sameAsBuiltIn && !i.attached(name) {
 		return nil
 	}
-	denies := strings.Contains(string(document), "Deny") // perhaps
+	denies := strings.Contains(string(document), "Deny") // a cautious guess, because the document may not parse
 	if refusal != nil {
 		i.unsupported(api.PolicyEntity, name, "%v", refusal)
 		if old == nil && !denies {
@@ -237,7 +250,9 @@ func (i *importer) reconcilePolicy(name, text string) (arn string, ok bool, err 
 	var differs map[string]bool
 	p := &iam.Policy{Name: name, Path: "/"}
 	old := i.state.PolicyNamed(name)
-	if old != nil && (!old.BuiltIn() || old.Document() == text) {
+	isBuiltIn := old != nil && old.BuiltIn()
+	hidesBuiltIn := isBuiltIn && old.Document() != text
+	if old != nil && !hidesBuiltIn {
 		differs = map[string]bool{"document": old.Document() != text}
 		p = old
 	}
@@ -276,6 +291,7 @@ func (i *importer) usable(entity, holder string, a api.Attached) (arns, lost []s
 	return slices.Compact(arns), lost
 }
 
+// addGroup imports a group without its users, and records in i.groups whether they can join it.
 func (i *importer) addGroup(name string, g api.Group) error {
 	arns, lost := i.usable(api.GroupEntity, name, i.GroupPolicies[name])
 	wanted := iam.Identity{Kind: iam.Group, Name: name, Attached: arns, Disabled: g.Status == api.Disabled}
@@ -283,6 +299,7 @@ func (i *importer) addGroup(name string, g api.Group) error {
 	for _, policy := range list(i.GroupPolicies[name].Policies) {
 		denies = denies || i.policies[policy].denies
 	}
+	// This entry stays if the group cannot be copied. Its users are then disabled if they would escape a Deny.
 	i.groups[name] = rights{denies: denies && !wanted.Disabled}
 	old := i.state.Identity(iam.Group, name)
 	ok, err := i.reconcile(api.GroupEntity, name, compareRights(old, &wanted), func() error {
@@ -309,7 +326,8 @@ func (i *importer) addUser(name string, u api.User) error {
 	groups, more := i.groupsOf(name)
 	wanted.Attached = arns
 	wanted.Groups = groups
-	if lost = append(lost, more...); len(lost) > 0 && !wanted.Disabled {
+	lost = append(lost, more...)
+	if len(lost) > 0 && !wanted.Disabled {
 		wanted.Disabled = true
 		i.unsupported(api.UserEntity, name, "it is disabled here, because the %s could not be copied",
 			strings.Join(lost, " and the "))
@@ -361,10 +379,11 @@ func compareRights(here, wanted *iam.Identity) map[string]bool {
 	if here == nil {
 		return nil
 	}
+	hasOtherRights := len(here.Inline) > 0 || here.Owner != "" // MinIO has neither inline policies nor owners
 	sorted := func(list []string) []string { return slices.Sorted(slices.Values(list)) }
 	return map[string]bool{
 		"status":   here.Disabled != wanted.Disabled,
-		"policies": !slices.Equal(sorted(here.Attached), wanted.Attached) || len(here.Inline) > 0 || here.Owner != "",
+		"policies": !slices.Equal(sorted(here.Attached), wanted.Attached) || hasOtherRights,
 		"groups":   !slices.Equal(sorted(here.Groups), wanted.Groups),
 	}
 }

@@ -57,9 +57,11 @@ func (c *call) disksOfCluster() (disks []client.StoreDisk, _ error) {
 	nodes, err := c.Store.ListNodes(c.ctx)
 	nodes = slices.DeleteFunc(nodes, func(n client.NodeInfo) bool {
 		wasReplaced := n.OpState == "DECOMMISSIONING" && n.Health != "HEALTHY"
-		return n.IsBackup() || n.OpState == "DECOMMISSIONED" || wasReplaced
+		hasLeft := n.OpState == "DECOMMISSIONED" || wasReplaced
+		return n.IsBackup() || hasLeft
 	})
-	if err != nil || !slices.ContainsFunc(nodes, func(n client.NodeInfo) bool { return n.Host != nodes[0].Host }) {
+	severalHosts := slices.ContainsFunc(nodes, func(n client.NodeInfo) bool { return n.Host != nodes[0].Host })
+	if err != nil || !severalHosts {
 		return nil, err
 	}
 	for _, n := range nodes {
@@ -88,11 +90,11 @@ func describeDrives(st client.ClusterStatus, host string) (drives []any, backend
 	offline := 0
 	for _, d := range st.Disks {
 		state := "ok"
-		if d.ID == "" { // no member of the store
+		if d.ID == "" { // the disk does not belong to the store
 			continue
 		} else if d.State == client.DiskLost {
 			state = "offline"
-			offline = offline + 1
+			offline++
 		}
 		drives = append(drives, map[string]any{
 			"endpoint": d.Path, "path": d.Path, "uuid": d.ID, "state": state, "pool_index": 0, "set_index": 0,
@@ -100,7 +102,7 @@ func describeDrives(st client.ClusterStatus, host string) (drives []any, backend
 			"availspace": d.FreeBytes,
 		})
 	}
-	parity := min(2, len(drives)-1) // of copies
+	parity := min(2, len(drives)-1) // without erasure coding: up to three copies, of which all but one may be lost
 	if scheme, ok := st.Encoding.Scheme(); ok {
 		parity = scheme.Parity
 	}
@@ -114,7 +116,8 @@ func count[N int | uint64](n N) any { return map[string]N{"count": n} }
 
 func (c *call) buckets() ([]client.Bucket, error) {
 	var all []client.Bucket
-	for o := (client.ListBucketsOptions{}); len(all) < maxBuckets; {
+	var o client.ListBucketsOptions
+	for len(all) < maxBuckets {
 		page, more, err := c.Store.ListBuckets(c.ctx, o)
 		all = append(all, page...)
 		if err != nil || !more {

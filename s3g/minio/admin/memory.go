@@ -38,7 +38,8 @@ func (c *call) awaitTurn() (done func(), err error) {
 	return done, nil
 }
 
-// awaitUnzipping waits for the turn if an import may need more than its charge, and refuses one that can never fit.
+// awaitUnzipping reserves the memory for an import. One that may need more than its request was charged waits for
+// the memory beyond the budget, and one that can never fit is refused.
 func (c *call) awaitUnzipping() (done func(), err error) {
 	limit := c.Memory.Import()
 	switch needed := api.ImportMemory(c.Body, limit); {

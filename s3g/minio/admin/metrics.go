@@ -42,8 +42,11 @@ func (s *Service) isScrape(r *http.Request) bool {
 		return false
 	}
 	auth := r.Header.Get("Authorization")
-	return r.Method == http.MethodGet && (auth == "" || strings.HasPrefix(auth, bearer)) && !request.Presigned(r) &&
-		request.VirtualBucket(r.Context(), r.Host, s.Domains) == ""
+	signedInHeader := auth != "" && !strings.HasPrefix(auth, bearer)
+	if signedInHeader || request.Presigned(r) {
+		return false
+	}
+	return r.Method == http.MethodGet && request.VirtualBucket(r.Context(), r.Host, s.Domains) == ""
 }
 
 // GetMetrics responds with the metrics of all servers in this process.
@@ -62,6 +65,7 @@ func (s *Service) IdentifyScraper(r *request.Request) error {
 	if !ok {
 		return s3err.AccessDenied.With(`Metrics need a token: "mc admin prometheus generate" prints one.`)
 	}
+	// The unverified subject only says whose secret has to verify the token.
 	claims := new(jwt.RegisteredClaims)
 	_, _, err := jwt.NewParser().ParseUnverified(raw, claims)
 	if err == nil {

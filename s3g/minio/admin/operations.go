@@ -74,13 +74,15 @@ var operations = sync.OnceValue(func() map[string]operation {
 			alias: "admin:ListUserPolicies", parse: ofAll(listPolicies)},
 		"set-user-or-group-policy": {method: "PUT", parse: replacePolicies},
 		"idp/builtin/policy/attach": {
-			method: "POST", before: needs("iam:AttachUserPolicy", "iam:AttachGroupPolicy"), parse: changePolicies(true),
+			method:    "POST",
+			before:    needs("iam:AttachUserPolicy", "iam:AttachGroupPolicy"),
+			parse:     changePolicies(attaching),
 			encrypted: true,
 		},
 		"idp/builtin/policy/detach": {
 			method:    "POST",
 			before:    needs("iam:DetachUserPolicy", "iam:DetachGroupPolicy"),
-			parse:     changePolicies(false),
+			parse:     changePolicies(detaching),
 			encrypted: true,
 		},
 		"idp/builtin/policy-entities": {method: "GET", needs: needs("iam:ListEntitiesForPolicy"),

@@ -61,7 +61,7 @@ func removePolicy(c *call) (task, error) {
 			return nil, err
 		}
 		err := c.iam.Directory().DeletePolicy(c.ctx, name)
-		if iam.HasCode(err, "NoSuchEntity") {
+		if iam.HasCode(err, "NoSuchEntity") { // it was found above, but is not stored
 			err = s3err.InvalidRequest.Withf("The policy %s is built in.", name)
 		}
 		return nil, err
@@ -112,9 +112,15 @@ func (c *call) holder(name string, group bool) holder {
 	return holder{iam.User, name}
 }
 
-// attaches adds the permissions that are needed to attach policies to h, or to detach them. It also
-// adds one if arns is empty.
-func (c *call) attaches(h holder, attach bool, arns []string) {
+// The directions of a change of policies.
+const (
+	attaching = true
+	detaching = false
+)
+
+// needPolicyChange adds the permissions that are needed to attach policies to h, or to detach them. It also
+// adds one if arns is empty, so that the request is still authorized.
+func (c *call) needPolicyChange(h holder, attach bool, arns []string) {
 	if len(arns) == 0 {
 		arns = []string{""}
 	}
@@ -127,14 +133,14 @@ func (c *call) attaches(h holder, attach bool, arns []string) {
 	}
 }
 
-// switches adds the permissions that are needed to enable or disable a group. This has the same
+// needGroupSwitch adds the permissions that are needed to enable or disable a group. This has the same
 // effect as attaching or detaching all of its policies.
-func (c *call) switches(group string, on bool) {
+func (c *call) needGroupSwitch(group string, on bool) {
 	g := c.state.Identity(iam.Group, group)
 	if g == nil {
 		g = &iam.Identity{}
 	}
-	c.attaches(c.holder(group, true), on, g.Attached)
+	c.needPolicyChange(c.holder(group, true), on, g.Attached)
 	if len(g.Inline) > 0 && on {
 		c.needs = append(c.needs, need{action: "iam:PutGroupPolicy"})
 	} else if len(g.Inline) > 0 {
@@ -147,12 +153,12 @@ func (c *call) switches(group string, on bool) {
 func replacePolicies(c *call) (task, error) {
 	h := c.holder(c.Query.Get("userOrGroup"), c.Query.Get("isGroup") == "true")
 	attached, missing := arns(c.state, list(c.Query.Get("policyName")))
-	c.attaches(h, true, attached)
+	c.needPolicyChange(h, attaching, attached)
 	if old := c.state.Identity(h.kind, h.name); old != nil {
-		c.attaches(h, false, old.Attached)
+		c.needPolicyChange(h, detaching, old.Attached)
 	}
 	return func() (any, error) {
-		if missing != nil {
+		if missing != nil { // only an authorized caller learns that a policy does not exist
 			return nil, missing
 		}
 		return nil, c.iam.Directory().AttachPolicies(c.ctx, h.kind, h.name, attached...)
@@ -167,18 +173,18 @@ func changePolicies(attach bool) func(c *call) (task, error) {
 			Policies    []string
 			User, Group string
 		}
-		if err := c.read(true, &in); err != nil {
+		if err := c.readEncrypted(&in); err != nil {
 			return nil, err
 		}
 		if (in.User == "") == (in.Group == "") {
 			return nil, s3err.InvalidRequest.With("Expected either a user or a group.")
 		}
-		h := c.holder(in.User+in.Group, in.Group != "")
+		h := c.holder(in.User+in.Group, in.Group != "") // one of the names is empty
 		wanted, missing := arns(c.state, in.Policies)
 		if !attach {
 			wanted = append(wanted, c.hiddenPolicies(h, in.Policies)...)
 		}
-		c.attaches(h, attach, wanted)
+		c.needPolicyChange(h, attach, wanted)
 		return func() (any, error) {
 			if missing != nil {
 				return nil, missing
@@ -216,7 +222,8 @@ func (c *call) hiddenPolicies(h holder, names []string) []string {
 	}
 	return slices.DeleteFunc(slices.Clone(i.Attached), func(arn string) bool {
 		p := c.state.Policy(arn)
-		return p == nil || !slices.Contains(names, p.Name) || c.state.PolicyNamed(p.Name) == p
+		isHidden := p != nil && c.state.PolicyNamed(p.Name) != p
+		return !isHidden || !slices.Contains(names, p.Name)
 	})
 }
 
@@ -224,22 +231,28 @@ func (c *call) hiddenPolicies(h holder, names []string) []string {
 // that have the policies in the URL. Without parameters it returns all.
 func policyEntities(c *call) (any, error) {
 	all := len(c.Query["user"])+len(c.Query["group"])+len(c.Query["policy"]) == 0
+	selected := func(parameter, name string, relations int) bool {
+		if all {
+			return relations > 0
+		}
+		return slices.Contains(c.Query[parameter], name)
+	}
 	result := api.PolicyEntities{Timestamp: time.Now().UTC()}
 	for _, u := range c.state.All(iam.User) {
 		held := policiesOf(c.state, u)
-		if (all && len(held) > 0) || slices.Contains(c.Query["user"], u.Name) {
+		if selected("user", u.Name, len(held)) {
 			result.UserMappings = append(result.UserMappings,
 				api.UserPolicies{User: u.Name, Policies: held, MemberOf: ofGroups(c.state, u.Groups)})
 		}
 	}
 	for _, g := range ofGroups(c.state, names(c.state.All(iam.Group))) {
-		if (all && len(g.Policies) > 0) || slices.Contains(c.Query["group"], g.Group) {
+		if selected("group", g.Group, len(g.Policies)) {
 			result.GroupMappings = append(result.GroupMappings, g)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.state.Policies())) {
 		h := api.PolicyHolders{Policy: name, Users: c.holders(iam.User, name), Groups: c.holders(iam.Group, name)}
-		if (all && len(h.Users)+len(h.Groups) > 0) || slices.Contains(c.Query["policy"], name) {
+		if selected("policy", name, len(h.Users)+len(h.Groups)) {
 			result.PolicyMappings = append(result.PolicyMappings, h)
 		}
 	}

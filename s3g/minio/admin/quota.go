@@ -34,10 +34,12 @@ func setQuota(c *call) (task, error) {
 		return nil, err
 	}
 	var in api.Quota
-	if err := c.read(false, &in); err != nil {
+	if err := parseDocument(c.Body, &in); err != nil {
 		return nil, err
 	}
-	if in.Rate > 0 || in.Requests > 0 || (in.Type != "" && in.Type != "hard") {
+	limitsTraffic := in.Rate > 0 || in.Requests > 0
+	isHard := in.Type == "" || in.Type == "hard"
+	if limitsTraffic || !isHard {
 		return nil, s3err.NotImplemented.With("A quota limits the size of a bucket only.")
 	}
 	return func() (any, error) {

@@ -48,10 +48,12 @@ func withTargets(run func(c *call, ref client.BucketRef, all []client.Target) (a
 
 func setTarget(c *call, ref client.BucketRef, all []client.Target) (any, error) {
 	var in remoteTarget
-	if err := c.read(true, &in); err != nil {
+	if err := c.readEncrypted(&in); err != nil {
 		return nil, err
 	}
-	if in.Type != "replication" || in.Sync || in.Bandwidth != 0 || in.Credentials.SessionToken != "" {
+	asynchronous := in.Type == "replication" && !in.Sync
+	unsupportedOption := in.Bandwidth != 0 || in.Credentials.SessionToken != ""
+	if !asynchronous || unsupportedOption {
 		return nil, s3err.NotImplemented.With(
 			"Replication is asynchronous, has no limit of bandwidth, and needs a key without a session token.")
 	}
@@ -60,7 +62,7 @@ func setTarget(c *call, ref client.BucketRef, all []client.Target) (any, error) 
 	if in.Secure {
 		a.URL = "https://" + in.Endpoint
 	}
-	var t client.Target
+	var t client.Target // without an id, Register adds a new target
 	var err error
 	if c.Query.Get("update") == "true" {
 		t, err = replication.Find(all, in.ARN)

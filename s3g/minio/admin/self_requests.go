@@ -33,8 +33,10 @@ func (i inside) RoundTrip(out *http.Request) (*http.Response, error) {
 	if r.Body == nil {
 		r.Body = http.NoBody
 	}
+	// With the headers of a proxy, policies see the same client address as in the outer request.
 	for name, values := range i.of.Header {
-		if strings.HasPrefix(name, "X-Forwarded-") || name == "Forwarded" || name == "X-Real-Ip" { // of a proxy
+		namesClient := name == "Forwarded" || name == "X-Real-Ip"
+		if namesClient || strings.HasPrefix(name, "X-Forwarded-") {
 			r.Header[name] = values
 		}
 	}

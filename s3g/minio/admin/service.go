@@ -74,12 +74,16 @@ func (s *Service) path(r *http.Request) string {
 		path = "v3/kms"
 		ok = true
 	}
-	version, operation, _ := strings.Cut(path, "/")
-	if !ok || operation == "" || len(version) != len("v3") || version[0] != 'v' {
+	if !ok {
 		return ""
 	}
-	if !strings.Contains(r.Header.Get("Authorization"), "//s3/aws4_request") ||
-		request.VirtualBucket(r.Context(), r.Host, s.Domains) != "" {
+	version, operation, _ := strings.Cut(path, "/")
+	isVersion := len(version) == len("v3") && version[0] == 'v'
+	if !isVersion || operation == "" {
+		return ""
+	}
+	signedForEmptyRegion := strings.Contains(r.Header.Get("Authorization"), "//s3/aws4_request")
+	if !signedForEmptyRegion || request.VirtualBucket(r.Context(), r.Host, s.Domains) != "" {
 		return ""
 	}
 	return path
@@ -147,7 +151,7 @@ func (c *call) respond(w http.ResponseWriter, op *operation, result any) (err er
 	var body []byte
 	contentType := "application/json"
 	switch result := result.(type) {
-	case nil:
+	case nil: // the response has no document
 	case stream:
 		return c.streamRequests(w, op)
 	case download:

@@ -99,7 +99,7 @@ func (s *followers) add(o *request.Outcome) {
 		select {
 		case lines <- line:
 			f.unsent.Add(int64(len(line)))
-		default:
+		default: // a slow follower misses the request, instead of delaying it
 		}
 	}
 }
@@ -149,11 +149,12 @@ func (c *call) streamRequests(w http.ResponseWriter, op *operation) error {
 	w.Header()["Content-Type"] = []string{"text/event-stream"}
 	w.WriteHeader(http.StatusOK)
 	check := time.Tick(checkFollower)
-	for out := http.NewResponseController(w); ; {
+	out := http.NewResponseController(w)
+	for {
 		if err := out.Flush(); err != nil {
 			return err
 		}
-		line := []byte("\n")
+		line := []byte("\n") // sent after each check, to show that the connection works
 		more := true
 		select {
 		case line, more = <-lines:
@@ -181,6 +182,6 @@ func (c *call) stillAllowed(op *operation) error {
 		return err
 	}
 	again := c.newCall(r)
-	_, err = again.execute(op)
+	_, err = again.execute(op) // only authorizes, because the task of a trace does nothing
 	return again.failure(err)
 }

@@ -48,10 +48,11 @@ func addUser(c *call) (task, error) {
 	}
 	return func() (any, error) {
 		var in struct{ SecretKey, Policy, Status string }
-		if err := c.read(true, &in); err != nil {
+		if err := c.readEncrypted(&in); err != nil {
 			return nil, err
 		}
-		if n := len(in.SecretKey); (n > 0 && n < minSecret) || n > maxSecret {
+		validLength := len(in.SecretKey) >= minSecret && len(in.SecretKey) <= maxSecret
+		if in.SecretKey != "" && !validLength {
 			return nil, s3err.InvalidRequest.Withf("A secret key has %d to %d characters.", minSecret, maxSecret)
 		}
 		if in.Policy != "" { // no client sends this field
@@ -97,9 +98,9 @@ func setStatus(kind iam.Kind, parameter string) func(c *call) (task, error) {
 		if to != api.Enabled && to != api.Disabled {
 			return nil, s3err.Argument("status", to, "The status must be enabled or disabled.")
 		}
-		if kind == iam.Group {
-			c.switches(name, true)
-			c.switches(name, false)
+		if kind == iam.Group { // its status turns all its policies on or off
+			c.needGroupSwitch(name, attaching)
+			c.needGroupSwitch(name, detaching)
 			for i := range c.needs {
 				c.needs[i].alias = "admin:EnableGroup"
 			}
@@ -109,8 +110,11 @@ func setStatus(kind iam.Kind, parameter string) func(c *call) (task, error) {
 				i.Disabled = to == api.Disabled
 				return nil
 			})
+			if kind != iam.User {
+				return nil, err
+			}
+			// The name may also be that of a person who signs in through an identity provider.
 			switch {
-			case kind != iam.User:
 			case iam.HasCode(err, "NoSuchEntity") && c.iam.IsRoot(name): // root's name never means a person
 				err = c.state.NoSuchUser(name)
 			case iam.HasCode(err, "NoSuchEntity"):
@@ -163,7 +167,7 @@ func updateGroup(c *call) (task, error) {
 		Members  []string
 		IsRemove bool
 	}
-	if err := c.read(false, &in); err != nil {
+	if err := parseDocument(c.Body, &in); err != nil {
 		return nil, err
 	}
 	c.Form.Set("GroupName", in.Group)
@@ -175,7 +179,7 @@ func updateGroup(c *call) (task, error) {
 		c.needs = []need{{action: "iam:RemoveUserFromGroup"}}
 	default:
 		c.needs = []need{{action: "iam:DeleteGroup"}}
-		c.switches(in.Group, false)
+		c.needGroupSwitch(in.Group, detaching)
 	}
 	return func() (any, error) {
 		dir := c.iam.Directory()
@@ -187,7 +191,7 @@ func updateGroup(c *call) (task, error) {
 		}
 		for _, name := range in.Members { // all or none
 			if _, err := dir.Find(c.ctx, c.state, iam.User, name); err != nil {
-				c.Form.Del("GroupName")
+				c.Form.Del("GroupName") // so that failure reports a missing user, not a missing group
 				return nil, err
 			}
 		}
