@@ -60,6 +60,7 @@ func (c *Client) Open(ctx context.Context, method, operation string, query url.V
 	}
 	sum := sha256.Sum256(body)
 	req.Header.Set("X-Amz-Content-Sha256", hex.EncodeToString(sum[:]))
+	// Clients of the admin API sign for an empty region.
 	resp, err := c.HTTP.Do(signer.SignV4(*req, c.AccessKey, c.SecretKey, c.SessionToken, ""))
 	if err != nil {
 		return nil, err

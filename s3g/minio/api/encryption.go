@@ -33,11 +33,12 @@ var ErrSecret = errors.New("the document is not encrypted with the secret key of
 
 // stream returns the stream cipher for a salt and an algorithm. Deriving its key needs 64 MiB of memory.
 func stream(secret string, salt []byte, algorithm byte) (*sio.Stream, error) {
-	aead := sio.AES_256_GCM
+	var aead sio.Algorithm
 	switch algorithm {
 	case argon2ChaCha20Poly1305:
 		aead = sio.ChaCha20Poly1305
 	case argon2AESGCM:
+		aead = sio.AES_256_GCM
 	default:
 		return nil, ErrSecret
 	}
@@ -63,8 +64,8 @@ func Decrypt(secret string, encrypted []byte) ([]byte, error) {
 
 // Encrypt returns the document for a text.
 func Encrypt(secret string, text []byte) ([]byte, error) {
-	head := make([]byte, headSize)
-	_, _ = rand.Read(head) // never fails, see crypto/rand
+	head := make([]byte, headSize) // the salt, one byte for the algorithm, and the nonce
+	_, _ = rand.Read(head)         // never fails, see crypto/rand
 	head[saltSize] = argon2AESGCM
 	cipher, err := stream(secret, head[:saltSize], argon2AESGCM)
 	if err != nil {

@@ -105,10 +105,11 @@ func ReadIAM(zipped []byte) (*IAM, error) {
 	}
 	all := NewIAM()
 	files := all.files()
-	if content[ownFile] != nil {
+	if content[ownFile] != nil { // an export of Mini Ozone, which has everything in this file
 		files = []file{{ownFile, all}}
 	}
 	for _, f := range files {
+		// Decoding null would set a map to nil.
 		if text, ok := content[f.name]; ok && string(bytes.TrimSpace(text)) != "null" {
 			if err := json.Unmarshal(text, f.content); err != nil {
 				return nil, invalidFile(f.name, err)

@@ -37,6 +37,7 @@ func ImportMemory(zipped []byte, limit int64) int64 {
 		if err != nil {
 			break
 		}
+		// Each byte counts at least byteMemory, so reading more than limit/byteMemory would tell nothing new.
 		named := io.MultiReader(strings.NewReader(f.Name), content)
 		_, err = io.CopyBuffer(&e, io.LimitReader(named, limit/byteMemory), buffer)
 		_ = content.Close()
@@ -56,9 +57,9 @@ type estimate struct{ bytes int64 }
 func (e *estimate) Write(text []byte) (int, error) {
 	for _, b := range text {
 		switch {
-		case b == ',', b == '{', b == '[', b == '<':
+		case b == ',', b == '{', b == '[', b == '<': // another value of JSON or XML begins
 			e.bytes += valueMemory
-		case b == '&', b == '>', b < ' ', b >= utf8.RuneSelf:
+		case b == '&', b == '>', b < ' ', b >= utf8.RuneSelf: // the response may escape it, as in \u0026
 			e.bytes += escapedMemory
 		default:
 			e.bytes += byteMemory

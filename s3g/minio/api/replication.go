@@ -9,6 +9,6 @@ const (
 	SourceMarkerHeader = "X-Minio-Source-Deletemarker"
 )
 
-// ReplicaHeader is ours. It takes the place of "X-Amz-Replication-Status: REPLICA" towards stores that may refuse that.
+// ReplicaHeader is ours. It replaces "X-Amz-Replication-Status: REPLICA" towards stores that may refuse that.
 // minio-go passes a header with this prefix on.
 const ReplicaHeader = "X-Minio-Ozone-Replica"
