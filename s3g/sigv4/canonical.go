@@ -9,25 +9,27 @@ import (
 	"strings"
 )
 
-// canonicalRequest returns the text whose hash is signed. Signers replace several spaces in the
-// value of a header by one. With tabs they treat tabs as spaces, like botocore and the SDK for
-// Java.
-// Parameters with the same name are sorted by value, or with sent in the order of the URL, like
-// minio-go.
-func (a Auth) canonicalRequest(r *http.Request, path string, tabs, sent bool) string {
+// dialect is a way in which a signer differs from botocore and the SDK for Java.
+type dialect struct {
+	keepsTabs       bool // tabs in the value of a header are not treated as spaces
+	keepsValueOrder bool // parameters with the same name are not sorted by value, as in minio-go
+}
+
+// canonicalRequest returns the text whose hash is signed.
+func (a Auth) canonicalRequest(r *http.Request, path string, d dialect) string {
 	var b strings.Builder
 	b.Grow(384) // enough for most requests
 	b.WriteString(r.Method)
 	b.WriteByte('\n')
 	b.WriteString(path)
 	b.WriteByte('\n')
-	writeQuery(&b, r.URL.RawQuery, a.Kind == QueryV4, sent)
+	writeQuery(&b, r.URL.RawQuery, a.Kind == QueryV4, d.keepsValueOrder)
 	b.WriteByte('\n')
 	for _, name := range a.SignedHeaders {
 		name = strings.ToLower(name)
 		b.WriteString(name)
 		b.WriteByte(':')
-		writeHeader(&b, r, name, tabs)
+		writeHeader(&b, r, name, d.keepsTabs)
 		b.WriteByte('\n')
 	}
 	b.WriteByte('\n')
@@ -39,13 +41,15 @@ func (a Auth) canonicalRequest(r *http.Request, path string, tabs, sent bool) st
 
 // writeHeader writes the values of a header as they are signed: trimmed, with single spaces,
 // joined by commas. net/http stores some headers elsewhere.
-func writeHeader(b *strings.Builder, r *http.Request, name string, tabs bool) {
+func writeHeader(b *strings.Builder, r *http.Request, name string, keepTabs bool) {
 	values := r.Header.Values(name)
 	switch {
 	case name == "host":
 		values = []string{r.Host}
-	case name == "content-length" && len(values) == 0 && r.ContentLength >= 0:
-		values = []string{strconv.FormatInt(r.ContentLength, 10)}
+	case name == "content-length" && len(values) == 0:
+		if r.ContentLength >= 0 {
+			values = []string{strconv.FormatInt(r.ContentLength, 10)}
+		}
 	case name == "transfer-encoding" && len(values) == 0:
 		values = r.TransferEncoding
 	}
@@ -53,14 +57,15 @@ func writeHeader(b *strings.Builder, r *http.Request, name string, tabs bool) {
 		if i > 0 {
 			b.WriteByte(',')
 		}
-		writeTrimmed(b, v, tabs)
+		writeTrimmed(b, v, keepTabs)
 	}
 }
 
-func writeTrimmed(b *strings.Builder, v string, tabs bool) {
+// writeTrimmed writes v without white space at its ends, and with one space for each run of spaces.
+func writeTrimmed(b *strings.Builder, v string, keepTabs bool) {
 	space := false // the previous byte was a space
 	for _, c := range []byte(strings.Trim(v, " \t")) {
-		if tabs && c == '\t' {
+		if !keepTabs && c == '\t' {
 			c = ' '
 		}
 		if c != ' ' || !space {
@@ -86,7 +91,7 @@ func pathForms(u *url.URL) []string {
 }
 
 // writeQuery writes the query as it is signed: parameters sorted, and escaped as AWS documents.
-func writeQuery(b *strings.Builder, raw string, presigned, sent bool) {
+func writeQuery(b *strings.Builder, raw string, presigned, keepValueOrder bool) {
 	if raw == "" {
 		return
 	}
@@ -94,14 +99,16 @@ func writeQuery(b *strings.Builder, raw string, presigned, sent bool) {
 	var pairs []pair
 	for p := range strings.SplitSeq(raw, "&") {
 		name, value, _ := strings.Cut(p, "=")
-		name, value = canonicalPart(name), canonicalPart(value)
-		if p == "" || (presigned && name == "X-Amz-Signature") {
+		name = canonicalPart(name)
+		value = canonicalPart(value)
+		isSignature := presigned && name == "X-Amz-Signature" // a signature cannot cover itself
+		if p == "" || isSignature {
 			continue
 		}
 		pairs = append(pairs, pair{name, value})
 	}
 	slices.SortStableFunc(pairs, func(a, b pair) int {
-		if c := strings.Compare(a.name, b.name); c != 0 || sent {
+		if c := strings.Compare(a.name, b.name); c != 0 || keepValueOrder {
 			return c
 		}
 		return strings.Compare(a.value, b.value)
@@ -125,14 +132,20 @@ func canonicalPart(s string) string {
 	return Escape(s, "-._~")
 }
 
+func isLetterOrDigit(c byte) bool {
+	isLower := 'a' <= c && c <= 'z'
+	isUpper := 'A' <= c && c <= 'Z'
+	isDigit := '0' <= c && c <= '9'
+	return isLower || isUpper || isDigit
+}
+
 // Escape percent-encodes everything but letters, digits and the characters in keep.
 func Escape(s, keep string) string {
 	const digits = "0123456789ABCDEF"
 	b := make([]byte, 0, len(s)+16)
 	for i := range len(s) {
 		c := s[i]
-		if ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || ('0' <= c && c <= '9') ||
-			strings.IndexByte(keep, c) >= 0 {
+		if isLetterOrDigit(c) || strings.IndexByte(keep, c) >= 0 {
 			b = append(b, c)
 		} else {
 			b = append(b, '%', digits[c>>4], digits[c&15])

@@ -32,12 +32,13 @@ func (c *ChunkSigner) Trailer(sum []byte, signature string) error {
 	return c.check("AWS4-HMAC-SHA256-TRAILER", hex.EncodeToString(sum), signature)
 }
 
+// check verifies the next signature of the chain, which covers the previous signature and the hashes.
 func (c *ChunkSigner) check(kind, hashes, signature string) error {
 	s := kind + "\n" + c.auth.Date.Format(longFormat) + "\n" + c.auth.Scope.String() + "\n" + c.previous + "\n" + hashes
 	want := hmacSHA256(c.key, s)
 	given, err := hex.DecodeString(signature)
 	if err != nil || !hmac.Equal(want, given) {
-		a := c.auth
+		a := c.auth // a copy, so that the error shows the signature of the chunk
 		a.Signature = signature
 		return a.mismatch(s, "")
 	}

@@ -21,7 +21,7 @@ func requestDate(h http.Header) (time.Time, error) {
 		if t, ok := parseDate(v); ok && t.Unix() >= 0 {
 			return t.UTC(), nil
 		}
-		break
+		break // Date does not make up for an invalid X-Amz-Date
 	}
 	return time.Time{}, s3err.AccessDenied.With("AWS authentication requires a valid Date or x-amz-date header")
 }
@@ -52,7 +52,7 @@ var zones = map[string]int{
 	"EST": -5, "EDT": -4, "CST": -6, "CDT": -5, "MST": -7, "MDT": -6, "PST": -8, "PDT": -7,
 }
 
-// numericZone replaces the name of a time zone at the end of v by its offset.
+// numericZone replaces the name of a time zone at the end of v by its offset: "EST" becomes "-0500".
 func numericZone(v string) string {
 	i := strings.LastIndexByte(v, ' ')
 	hours, ok := zones[v[i+1:]]

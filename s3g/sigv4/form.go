@@ -5,6 +5,7 @@ import (
 	"crypto/sha1"
 	"encoding/base64"
 	"encoding/hex"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,10 +17,12 @@ import (
 // signature and policy is Anonymous; either one requires the other. It does not check the expiry
 // in the policy.
 func ParseForm(field func(name string) string) (Auth, error) {
-	v4 := field("x-amz-algorithm") != "" || field("x-amz-credential") != "" || field("x-amz-signature") != ""
-	v2 := field("awsaccesskeyid") != "" || field("signature") != ""
+	has := func(name string) bool { return field(name) != "" }
+	v4 := slices.ContainsFunc([]string{"x-amz-algorithm", "x-amz-credential", "x-amz-signature"}, has)
+	v2 := has("awsaccesskeyid") || has("signature")
+	signed := v4 || v2
 	switch {
-	case field("policy") == "" && !v4 && !v2:
+	case !signed && !has("policy"):
 		return Auth{}, nil
 	case v2 && !v4:
 		return parseFormV2(field)

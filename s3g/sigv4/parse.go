@@ -215,15 +215,15 @@ func (a *Auth) parseComponents(rest string) (credential string, err error) {
 // many clients for MinIO.
 func (a *Auth) parseCredential(credential string, bad func(string, ...any) error) error {
 	fields := strings.Split(credential, "/")
-	want := 5
+	scopeFields := 4  // after the access key
 	if a.Asymmetric { // has its regions in a header
-		want = 4
+		scopeFields = 3
 	}
-	if len(fields) < want {
+	if len(fields) <= scopeFields {
 		return bad(`the Credential is mal-formed; expecting "<YOUR-AKID>/YYYYMMDD/REGION/SERVICE/aws4_request".`)
 	}
-	head := fields[:len(fields)-want+1]
-	tail := fields[len(fields)-want+1:]
+	head := fields[:len(fields)-scopeFields]
+	tail := fields[len(fields)-scopeFields:]
 	a.AccessKey = strings.Join(head, "/")
 	a.Scope.Date = tail[0]
 	if !a.Asymmetric {
@@ -234,11 +234,14 @@ func (a *Auth) parseCredential(credential string, bad func(string, ...any) error
 		return bad(`incorrect date format %q. This date in the credential must be in the format "yyyyMMdd".`,
 			a.Scope.Date)
 	}
+	rightService := a.Scope.Service == "s3"
+	if a.bodyHash != "" { // a request to the query API
+		rightService = a.Scope.Service == "iam" || a.Scope.Service == "sts"
+	}
 	switch {
 	case tail[len(tail)-1] != terminator:
 		return bad(`incorrect terminal %q. This endpoint uses "aws4_request".`, tail[len(tail)-1])
-	case a.bodyHash != "" && (a.Scope.Service == "iam" || a.Scope.Service == "sts"):
-	case a.Scope.Service != "s3" || a.bodyHash != "":
+	case !rightService:
 		return bad(`incorrect service %q. This endpoint belongs to "s3".`, a.Scope.Service)
 	}
 	return nil

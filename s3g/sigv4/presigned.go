@@ -28,7 +28,8 @@ func parseQueryV4(r *http.Request, now time.Time, a Auth) (Auth, error) {
 				"X-Amz-Credential, X-Amz-Signature, X-Amz-Date, X-Amz-SignedHeaders, and X-Amz-Expires parameters.")
 		}
 	}
-	a.Kind, a.Signature = QueryV4, q.Get("X-Amz-Signature")
+	a.Kind = QueryV4
+	a.Signature = q.Get("X-Amz-Signature")
 	a.SignedHeaders = strings.Split(q.Get("X-Amz-SignedHeaders"), ";")
 	a.Asymmetric = q.Get("X-Amz-Algorithm") == algorithmECDSA
 	if alg := q.Get("X-Amz-Algorithm"); alg != algorithm && !a.Asymmetric {
@@ -41,7 +42,7 @@ func parseQueryV4(r *http.Request, now time.Time, a Auth) (Auth, error) {
 		return Auth{}, badQueryCredential("a non-empty Access Key (AKID) must be provided in the credential.")
 	}
 	a.PayloadHash = a.bodyHash
-	if a.bodyHash == "" {
+	if a.bodyHash == "" { // a request to S3, not to the query API
 		a.PayloadHash = presignedHash(r, a.SignedHeaders, q)
 	}
 	if err := a.parseLifetime(q, now); err != nil {

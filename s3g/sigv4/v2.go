@@ -19,8 +19,9 @@ func parseHeaderV2(r *http.Request, header, rest string) (Auth, error) {
 	colon := strings.LastIndexByte(rest, ':') // the access key may have one too
 	key := rest[:max(colon, 0)]
 	signature := rest[colon+1:]
+	hasSignature := colon >= 0 && signature != ""
 	switch {
-	case colon < 0 || signature == "" || strings.ContainsAny(rest, " \t"):
+	case !hasSignature || strings.ContainsAny(rest, " \t"):
 		return Auth{}, s3err.Argument("Authorization", header,
 			"AWS authorization header is invalid.  Expected AwsAccessKeyId:signature")
 	case key == "":
@@ -37,7 +38,7 @@ func parseQueryV2(r *http.Request, now time.Time) (Auth, error) {
 	q := r.URL.Query()
 	a := Auth{Kind: QueryV2, AccessKey: q.Get("AWSAccessKeyId"), Signature: q.Get("Signature")}
 	expires := q.Get("Expires")
-	if a.AccessKey == "" || a.Signature == "" || expires == "" {
+	if slices.Contains([]string{a.AccessKey, a.Signature, expires}, "") {
 		return Auth{}, s3err.AccessDenied.With(
 			"Query-string authentication requires the Signature, Expires and AWSAccessKeyId parameters")
 	}
@@ -63,7 +64,7 @@ func (a Auth) verifyV2(r *http.Request, secret string) error {
 	if err != nil {
 		return a.mismatch("", "")
 	}
-	first := ""
+	first := "" // the usual form of the string to sign, for the error
 	for _, path := range a.pathFormsV2(r.URL) {
 		for _, keepEmpty := range [...]bool{true, false} {
 			s := a.stringToSignV2(r, path, keepEmpty)
@@ -91,10 +92,12 @@ func checkSignedV2(h http.Header) error {
 	return notSigned(missing)
 }
 
+// pathFormsV2 is pathForms with "/bucket/" for "/bucket", because botocore signs a slash that it does not send.
 func (a Auth) pathFormsV2(u *url.URL) []string {
 	forms := pathForms(u)
-	if a.HostBucket == "" && len(forms[0]) > 1 && strings.LastIndexByte(forms[0], '/') == 0 {
-		for _, form := range forms[:len(forms):len(forms)] {
+	oneSegment := len(forms[0]) > 1 && strings.LastIndexByte(forms[0], '/') == 0
+	if oneSegment && a.HostBucket == "" {
+		for _, form := range slices.Clone(forms) {
 			forms = append(forms, form+"/")
 		}
 	}
@@ -138,8 +141,11 @@ func withQueryHeaders(r *http.Request) http.Header {
 		name, value, _ := strings.Cut(pair, "=")
 		name, err1 := url.QueryUnescape(name)
 		value, err2 := url.QueryUnescape(value)
+		if err1 != nil || err2 != nil {
+			continue
+		}
 		key := http.CanonicalHeaderKey(name)
-		if err1 == nil && err2 == nil && QueryHeader(QueryV2, name) && r.Header[key] == nil {
+		if QueryHeader(QueryV2, name) && r.Header[key] == nil {
 			h[key] = append(h[key], value)
 		}
 	}
@@ -149,10 +155,13 @@ func withQueryHeaders(r *http.Request) http.Header {
 // QueryHeader reports whether a parameter of a presigned URL is a header: x-amz-* in both
 // versions, and Content-Type and Content-MD5 in version 2.
 func QueryHeader(kind Kind, name string) bool {
-	if len(name) > 6 && strings.EqualFold(name[:6], "x-amz-") {
+	if len(name) > len("x-amz-") && hasPrefixFold(name, "x-amz-") {
 		return true
 	}
-	return kind == QueryV2 && (strings.EqualFold(name, "content-type") || strings.EqualFold(name, "content-md5"))
+	if kind != QueryV2 {
+		return false
+	}
+	return strings.EqualFold(name, "content-type") || strings.EqualFold(name, "content-md5")
 }
 
 func writeAmzHeaders(b *strings.Builder, h http.Header) {
@@ -190,8 +199,11 @@ var signedParameters = []string{
 // SignsV2 reports whether version 2 covers the query parameter that selects an operation. Anyone with a presigned URL
 // can add one that it does not cover. list-type only selects the form of a listing.
 func SignsV2(selector string) bool {
+	if selector == "" || selector == "list-type" {
+		return true
+	}
 	_, ok := slices.BinarySearch(signedParameters, selector)
-	return ok || selector == "" || selector == "list-type"
+	return ok
 }
 
 // writeSubresources writes `?name=value&…`, decoded, so that an escape in a name cannot exclude
@@ -209,14 +221,14 @@ func writeSubresources(b *strings.Builder, raw string, keepEmpty bool) {
 		if v, err := url.QueryUnescape(value); err == nil {
 			value = v
 		}
-		if value != "" || (equals && keepEmpty) {
+		keepsEquals := equals && keepEmpty
+		if value != "" || keepsEquals {
 			name += "=" + value
 		}
 		found = append(found, name)
 	}
 	slices.Sort(found)
-	for i, p := range found {
-		b.WriteByte("?&"[min(i, 1)])
-		b.WriteString(p)
+	if len(found) > 0 {
+		b.WriteString("?" + strings.Join(found, "&"))
 	}
 }

@@ -26,6 +26,7 @@ func (a Auth) Verify(r *http.Request, secret string) error {
 	return s3err.AccessDenied
 }
 
+// verifyV4 tries each form of the request that clients are known to sign. The error shows the usual form.
 func (a Auth) verifyV4(r *http.Request, secret string) error {
 	if a.Asymmetric {
 		return s3err.NotImplemented.With("SigV4A signatures are not supported. Please use AWS4-HMAC-SHA256.")
@@ -43,7 +44,7 @@ func (a Auth) verifyV4(r *http.Request, secret string) error {
 	key := a.Keys.signingKey(a.Scope, secret)
 	var firstString, firstRequest string
 	for _, path := range pathForms(r.URL) {
-		request := a.canonicalRequest(r, path, true, false)
+		request := a.canonicalRequest(r, path, dialect{})
 		s := a.stringToSign(request)
 		if hmac.Equal(hmacSHA256(key, s), given) {
 			return nil
@@ -52,8 +53,8 @@ func (a Auth) verifyV4(r *http.Request, secret string) error {
 			firstString = s
 			firstRequest = request
 		}
-		for _, other := range []string{a.canonicalRequest(r, path, false, false),
-			a.canonicalRequest(r, path, true, true)} {
+		for _, d := range []dialect{{keepsTabs: true}, {keepsValueOrder: true}} {
+			other := a.canonicalRequest(r, path, d)
 			if other != request && hmac.Equal(hmacSHA256(key, a.stringToSign(other)), given) {
 				return nil
 			}
@@ -101,13 +102,15 @@ func (a Auth) checkSigned(r *http.Request) error {
 		missing = append(missing, "host")
 	}
 	for name := range r.Header {
-		if (!hasPrefixFold(name, "x-amz-") && !hasPrefixFold(name, importPrefix)) || a.signs(name) {
+		mustBeSigned := hasPrefixFold(name, "x-amz-") || hasPrefixFold(name, importPrefix)
+		if !mustBeSigned || a.signs(name) {
 			continue
 		}
 		lower := strings.ToLower(name)
-		if a.Kind == QueryV4 && lower == "x-amz-content-sha256" &&
-			(a.PayloadHash == unsignedPayload || a.PayloadHash == r.Header.Get(name)) {
-			continue // only makes the check of the body stricter
+		if a.Kind == QueryV4 && lower == "x-amz-content-sha256" {
+			if a.PayloadHash == unsignedPayload || a.PayloadHash == r.Header.Get(name) {
+				continue // only makes the check of the body stricter
+			}
 		}
 		missing = append(missing, lower)
 	}
