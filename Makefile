@@ -104,10 +104,10 @@ end-to-end: ## one pass with real clients, the browser and compose
 failed-seeds: ## the seeds with which the search has found bugs
 	go run ./integration/search -failed-seeds
 
-lint: rules ## the rules, vet, staticcheck, errcheck, bodyclose, and type checks for macOS
+lint: rules ## the rules, vet, staticcheck, errcheck, bodyclose, tsc, eslint, and type checks for macOS
 	go build -C internal/lint -o $(CURDIR)/bin/lint .
 	bin/lint work
-	go test -vet=off -count=1 -run TestDarwin ./internal/coderules
+	go test -vet=off -count=1 -run 'TestDarwin|TestJavaScript' ./internal/coderules
 
 search: ## all tests, with fresh seeds and late goroutines, for DURATION (1h); SEARCH has more flags
 	go run ./integration/search -for $(or $(DURATION),1h) $(SEARCH)

@@ -33,8 +33,8 @@ func tools() []tool {
 		{name: "fusermount3", deb: "fuse3"},
 		{name: "chromium", deb: "chromium"},
 		{name: "tsc", deb: "node-typescript"},
-		// Debian's eslint only recommends some of the modules that it loads.
-		{name: "eslint", deb: "eslint node-chalk node-js-yaml node-strip-ansi node-text-table"},
+		// Debian's eslint does not depend on all of the modules that it loads.
+		{name: "eslint", deb: "eslint node-chalk node-js-yaml node-resolve-from node-strip-ansi node-text-table"},
 		{name: "ip", deb: "iproute2"},
 		{name: "iptables", deb: "iptables"},
 		{name: "mkfs.ext4", deb: "e2fsprogs"},

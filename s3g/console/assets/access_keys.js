@@ -62,7 +62,11 @@ function details(key) {
 export const keysOf = async (iam, user) =>
   (await iam.names('ListAccessKeys', 'AccessKeyMetadata', 'AccessKeyId', { UserName: user })).filter(id => id !== nameId(user));
 
-/** Opens the dialog that creates a key, by default for the signed-in user. bucket is chosen at first. */
+/**
+ * Opens the dialog that creates a key, by default for the signed-in user. bucket is chosen at first.
+ * @param {import('./app.js').App} app
+ * @param {{user?: string, bucket?: string, created?: () => unknown}} options
+ */
 export async function keyDialog(app, { user = '', bucket = '', created }) {
   const buckets = bucket ? [{ name: bucket }] : await app.s3.buckets().catch(() => []);
   const name = h('input', { value: bucket, maxlength: '64', autofocus: true, autocomplete: 'off' });

@@ -26,10 +26,10 @@ const titles = { overview: 'Overview', buckets: 'Buckets', access: 'Access' };
 function home(app, page, signal) {
   if (!app.s3.user?.limited) return overviewPage(app, page, signal);
   history.replaceState(null, '', app.url({ page: 'buckets' }));
-  return bucketsPage(app, page, signal);
+  return bucketsPage(app);
 }
 
-class App {
+export class App {
   constructor() {
     this.secure = secure === 'true';
     this.main = document.getElementById('main');
@@ -134,6 +134,7 @@ class App {
     this.main.ariaBusy = null;
     this.main.replaceChildren(...[content].flat(Infinity).filter(Boolean));
     document.title = (title ? title + ' · ' : '') + 'Mini Ozone';
+    /** @type {HTMLElement} */
     const heading = this.main.querySelector('[autofocus]') ?? this.main.querySelector('h1');
     if (heading?.localName === 'h1') heading.tabIndex = -1;
     heading?.focus({ preventScroll: true });

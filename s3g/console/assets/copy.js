@@ -13,6 +13,9 @@ const pick = (headers, names) => Object.fromEntries(Array.from(headers).filter((
 /**
  * Copies an object, or one of its versions, to its own key, with the further headers in change. The copy is encrypted
  * like the current version, or else like the original.
+ * @param {import('./s3.js').S3} s3
+ * @param {{bucket: string, key: string}} target
+ * @param {{version?: string, change?: Record<string, string>}} options
  */
 export async function copyOntoItself(s3, target, { version, change }) {
   const from = { ...target, query: version ? { versionId: version } : {} };

@@ -32,7 +32,7 @@ export async function deleteObjects(app, bucket, { keys, folders }) {
   async function remove(progress) {
     const markers = [];
     let deleted = 0;
-    past &&= await historyOf(app.s3, bucket); // for the time of the server
+    if (past) await historyOf(app.s3, bucket).then(latest => { past = latest; }); // for the time of the server
     for await (const batch of batches(app.s3, bucket, keys, folders)) {
       markers.push(...await app.s3.delete(bucket, batch.map(key => ({ key }))));
       progress(deleted += batch.length);

@@ -85,7 +85,7 @@ const formats = { short: format('short'), medium: format('medium') };
 /** Returns a date and a time. The style "medium" has seconds. */
 export function time(value, style = 'short') {
   const date = new Date(value);
-  if (isNaN(date)) return '';
+  if (isNaN(date.getTime())) return '';
   const iso = date.toISOString();
   return h('time', { datetime: iso, title: iso }, formats[style].format(date));
 }
@@ -105,6 +105,8 @@ export const problem = (error, again) => h('div', { class: 'problem', role: 'ale
 /**
  * Opens a dialog with a form and returns the dialog. submit runs when the form is sent; the
  * dialog closes when it succeeds, and shows the error when it fails.
+ * @param {{title: string, content: unknown, action: string, danger?: boolean, wide?: boolean,
+ *   submit: (progress: (text: string) => void) => Promise<unknown>}} options
  */
 export function ask({ title, content, action, danger, wide, submit }) {
   const button = h('button', { class: danger ? 'danger' : 'primary' }, action);
@@ -168,7 +170,8 @@ export async function guard(change) {
 /** Copies a text. Browsers have navigator.clipboard only on https and localhost. */
 export async function copy(text) {
   if (navigator.clipboard) return navigator.clipboard.writeText(text);
-  const input = h('input', { value: text, class: 'hidden' }), focused = document.activeElement;
+  const input = h('input', { value: text, class: 'hidden' });
+  const focused = /** @type {HTMLElement} */ (document.activeElement);
   top().append(input);
   input.select();
   document.execCommand('copy');

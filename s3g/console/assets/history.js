@@ -12,7 +12,7 @@ const step = 500;
 export async function historyPage(app, page) {
   const { bucket, prefix = '' } = page;
   const past = await app.s3.json({ bucket, query: { 'ozone-history': 'sizes' } });
-  const view = { app, bucket, prefix, past, rows: step, list: h('div'), at: page.at || momentOf(Date.parse(past.Now)) };
+  const view = { app, bucket, prefix, past, accidents: [], rows: step, list: h('div'), at: page.at || momentOf(Date.parse(past.Now)) };
   [view.accidents] = await Promise.all([accidentsOf(app.s3, bucket, prefix), fill(view)]);
   return [
     h('div', { class: 'head' }, crumbs(app, bucket, prefix, { view: 'history', at: view.at }), tabs(app, bucket, 'history')),

@@ -1,7 +1,7 @@
 // Users, groups, roles and policies. Everything here is a request to the IAM API, with the rights of
 // the signed-in user.
 
-import { ask, choice, count, field, guard, h, icon, iconButton, notify, problem, readOnly, select, time } from './dom.js';
+import { ask, choice, field, guard, h, icon, iconButton, notify, problem, readOnly, select, time } from './dom.js';
 import { filter } from './filter.js';
 import { IAM, document } from './iam.js';
 import { createKey, keysCard, keysOf, showKey } from './access_keys.js';
@@ -78,7 +78,10 @@ async function policies(iam) {
   return all.filter(p => own(p) || !taken.has(text(p, 'PolicyName')));
 }
 
-/** Returns the columns that a list has besides names and dates: pairs of a title and a function of the entry. */
+/**
+ * Returns the columns that a list has besides names and dates: pairs of a title and a function of the entry.
+ * @returns {Promise<[string, (entry: Element) => unknown][]>}
+ */
 async function columns(app, iam, kind) {
   const links = (kind, names = []) => names.map((name, i) => [i > 0 && ', ', link(app, kind, name)]);
   if (kind === 'Policy') return [['Used by', e => text(e, 'AttachmentCount').replace(/^0$/, '')]];
@@ -105,7 +108,7 @@ async function listPage(app, iam, kind) {
     const none = `No ${kinds[kind].toLowerCase()} yet`;
     return [bar(), h('div', { class: 'card empty' }, icon(iconOf[kind]), h('h2', {}, none))];
   }
-  if (kind === 'Policy') entries.sort((a, b) => own(b) - own(a));
+  if (kind === 'Policy') entries.sort((a, b) => Number(own(b)) - Number(own(a)));
   const row = e => {
     const name = text(e, `${kind}Name`), builtIn = kind === 'Policy' && !own(e);
     const badge = builtIn && h('span', { class: 'badge' }, 'Built in');

@@ -144,11 +144,11 @@ async function protection(app, target) {
       const loaded = text(retention, 'RetainUntilDate');
       const end = () => loaded.startsWith(until.value) ? loaded : new Date(until.value).toISOString();
       await app.s3.setDocument(target, 'retention', build('Retention', mode.value ? { Mode: mode.value, RetainUntilDate: end() } : {}));
-      saved.retention = chosenRetention();
+      Object.assign(saved, { retention: chosenRetention() });
     }
     if (hold.checked !== saved.hold) {
       await app.s3.setDocument(target, 'legal-hold', build('LegalHold', { Status: hold.checked ? 'ON' : 'OFF' }));
-      saved.hold = hold.checked;
+      Object.assign(saved, { hold: hold.checked });
     }
   });
 }

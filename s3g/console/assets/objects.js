@@ -21,7 +21,7 @@ export async function objectsPage(app, page, signal) {
     view.access = await publicAccess(app.s3, bucket, prefix).catch(() => null);
   }
   [view.versioning] = await Promise.all([app.s3.versioning(bucket).catch(() => ''), fill(view, signal)]);
-  app.folder = view;
+  Object.assign(app, { folder: view });
   if (page.object) queueMicrotask(() => objectDialog(app, page));
   return [
     h('div', { class: 'head' }, crumbs(app, bucket, prefix),
@@ -102,13 +102,14 @@ async function change(view, parameters) {
   view.reading?.abort();
   view.reading = new AbortController();
   const { signal } = view.reading;
-  view.list.ariaBusy = 'true';
+  const { list } = view;
+  list.ariaBusy = 'true';
   try {
     await fill(view, signal);
   } catch (error) {
     if (!signal.aborted) view.list.replaceChildren(view.app.explain(error, '', () => change(view)));
   }
-  if (!signal.aborted) view.list.ariaBusy = null;
+  if (!signal.aborted) list.ariaBusy = null;
 }
 
 /** Reads the folder and shows it. */

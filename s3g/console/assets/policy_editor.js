@@ -29,7 +29,11 @@ export const templates = {
     document(allowIn(bucket, reading, writing), { Effect: 'Deny', Action: deleting, Resource: arns(bucket) }),
 };
 
-/** Returns a field with the document, and read, which returns it. With buckets, it offers templates for them. */
+/**
+ * Returns a field with the document, and read, which returns it. With buckets, it offers templates for them.
+ * @param {string} text
+ * @param {{buckets?: string[], label?: string, check?: (text: string) => string}} options
+ */
 export function policyEditor(text, { buckets, label = 'Policy document', check = checkPolicy } = {}) {
   const area = h('textarea', { rows: 16, spellcheck: 'false', required: true });
   const message = h('p', { class: 'validity', role: 'status' });

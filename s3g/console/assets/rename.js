@@ -56,9 +56,10 @@ async function renameFolder(s3, bucket, from, to, progress) {
   for await (const keys of batches(s3, bucket, [], [from])) {
     for (let i = 0; i < keys.length; i += parallel) {
       const some = keys.slice(i, i + parallel);
-      const failures = (await Promise.allSettled(some.map(move))).filter(result => result.status === 'rejected');
+      const results = await Promise.allSettled(some.map(move));
+      const failures = results.flatMap(result => result.status === 'rejected' ? [result.reason] : []);
       progress(renamed += some.length - failures.length);
-      if (failures.length) throw new Error(`${failures[0].reason.message} The renaming has stopped after ${count(renamed, 'object')}.`);
+      if (failures.length) throw new Error(`${failures[0].message} The renaming has stopped after ${count(renamed, 'object')}.`);
     }
   }
 }

@@ -31,7 +31,8 @@ const sentence = (code, message) => sentences[code] ?? sentences[message] ?? mes
 export class S3Error extends Error {
   constructor(status, code, message) {
     super(message || code || `The server responded with status ${status}.`);
-    Object.assign(this, { status, code });
+    this.status = status;
+    this.code = code;
   }
 
   /** Whether the same request may succeed later. */
@@ -55,10 +56,15 @@ function keyPath(key) {
   return parts.join(parts.some(p => p === '.' || p === '..') ? '%2F' : '/');
 }
 
+/** @typedef {{prefix?: string, delimiter?: string, token?: string, limit?: number, signal?: AbortSignal}} ListOptions */
+
 export class S3 {
   /** secure is the mode of the server. user has accessKey and secretKey; null: requests are not signed. */
   constructor(region, secure, user = null) {
-    Object.assign(this, { region, secure, user, skew: 0 });
+    this.region = region;
+    this.secure = secure;
+    this.user = user;
+    this.skew = 0; // milliseconds by which the server's clock is ahead
   }
 
   /** Reports whether links can replace headers of the response. In secure mode this needs a signature. */
@@ -128,7 +134,11 @@ export class S3 {
     return children(children(doc, 'Buckets')[0], 'Bucket').map(b => ({ name: text(b, 'Name'), created: text(b, 'CreationDate') }));
   }
 
-  /** Lists keys: folders, objects, and next, the token of the next page. */
+  /**
+   * Lists keys: folders, objects, and next, the token of the next page.
+   * @param {string} bucket
+   * @param {ListOptions} options
+   */
   async list(bucket, { prefix = '', delimiter = '', token = '', limit = maxKeys, signal } = {}) {
     const query = { 'list-type': '2', prefix, 'max-keys': String(limit) };
     if (delimiter) query.delimiter = delimiter;
@@ -141,7 +151,11 @@ export class S3 {
     };
   }
 
-  /** Lists versions and delete markers; next is the token of the next page. */
+  /**
+   * Lists versions and delete markers; next is the token of the next page.
+   * @param {string} bucket
+   * @param {ListOptions} options
+   */
   async versions(bucket, { prefix = '', delimiter = '', token = '', limit = maxKeys, signal } = {}) {
     const query = { versions: '', prefix, 'max-keys': String(limit) };
     if (delimiter) query.delimiter = delimiter;

@@ -40,6 +40,10 @@ const index = cards => h('nav', { class: 'tabs index', 'aria-label': 'Settings o
  * represent the document, or fields and read, which returns the new document, or save.
  * empty replaces an empty
  * document, if the setting cannot be deleted. Returns null if the user may not read the setting.
+ * @param {import('./app.js').App} app
+ * @param {string} bucket
+ * @param {{title: string, about?: string, name: string, form?: (doc: string) => any,
+ *   json?: boolean, empty?: string}} setting
  */
 async function card(app, bucket, { title, about, name, form, json, empty = '' }) {
   const body = h('div'), status = h('div', { role: 'status' });
@@ -128,8 +132,8 @@ const quota = () => ({
   about: 'Uploads beyond the limit fail, and only administrators can change it.',
   form(doc) {
     const usage = JSON.parse(doc);
-    const exponent = units.findLast(([e]) => usage.QuotaBytes && usage.QuotaBytes % 2 ** e === 0)?.[0] ?? '30';
-    const bytes = h('input', { type: 'number', min: '0', step: 'any', value: usage.QuotaBytes ? usage.QuotaBytes / 2 ** exponent : '', placeholder: 'Unlimited' });
+    const exponent = units.findLast(([e]) => usage.QuotaBytes && usage.QuotaBytes % 2 ** Number(e) === 0)?.[0] ?? '30';
+    const bytes = h('input', { type: 'number', min: '0', step: 'any', value: usage.QuotaBytes ? usage.QuotaBytes / 2 ** Number(exponent) : '', placeholder: 'Unlimited' });
     const unit = select(units, exponent, { 'aria-label': 'Unit' });
     const objects = h('input', { type: 'number', min: '0', value: usage.QuotaObjects || '', placeholder: 'Unlimited' });
     const sized = field('Total size', bytes);

@@ -8,6 +8,7 @@ const hour = 3600, day = 24 * hour; // seconds
 /** Returns a link to an object, and its end: the time until when it is valid, if it is not valid forever. */
 async function link(app, target, seconds) {
   const unsigned = new S3(app.s3.region, app.secure);
+  /** @type {RequestInit} */
   const anyone = { method: 'HEAD', credentials: 'omit', cache: 'no-store' };
   if (!app.s3.user || await fetch(unsigned.link(target), anyone).then(r => r.ok, () => false)) {
     return { url: unsigned.link(target, 0, 'GET', endpoint) };

@@ -33,9 +33,10 @@ export async function removeWorkers() {
 /** Signs in with the user of s3, and shows the page again. */
 export async function signIn(app, s3) {
   await s3.buckets().catch(error => { if (error.code !== 'AccessDenied') throw error; }); // the keys are valid
-  s3.user.name ??= await nameOf(s3);
-  s3.user.limited = await s3.json({ query: { 'ozone-status': '' } }) // whether the user may not see the cluster
+  const name = s3.user.name ?? await nameOf(s3);
+  const limited = await s3.json({ query: { 'ozone-status': '' } }) // whether the user may not see the cluster
     .then(() => false, error => error.code === 'AccessDenied');
+  Object.assign(s3.user, { name, limited });
   sessionStorage.setItem(item, JSON.stringify(s3.user));
   app.s3 = s3;
   await app.show();

@@ -7,8 +7,9 @@ export const historyOf = (s3, bucket) => s3.json({ bucket, query: { 'ozone-histo
 
 /** Returns a number of seconds in the largest unit that divides it, such as "24 hours". */
 export function duration(seconds) {
-  const [length, unit] = [[86400, 'day'], [3600, 'hour'], [60, 'minute'], [1, 'second']]
-    .find(([length]) => seconds % length === 0 && (length < 86400 || seconds > length));
+  /** @type {[number, string][]} */
+  const units = [[86400, 'day'], [3600, 'hour'], [60, 'minute'], [1, 'second']];
+  const [length, unit] = units.find(([length]) => seconds % length === 0 && (length < 86400 || seconds > length));
   return count(seconds / length, unit);
 }
 
@@ -107,8 +108,20 @@ async function undo(app, bucket, options, progress) {
 
 const previewed = 20_000, named = 200; // objects
 
+/**
+ * @typedef {object} Preview What an undo would do, or only the error with which reading that has failed.
+ * @property {{Key: string, Change: string, User: string, Time: string, Size: number, Error?: string}[]} [changes]
+ * @property {boolean} [more] whether there are further changes
+ * @property {Map<string, {Text: string, Count?: number, First?: string}>} [warnings]
+ * @property {string} [until]
+ * @property {{Name: string, Warning?: string}[]} [folders]
+ * @property {boolean} [otherSettings]
+ * @property {Error} [error]
+ */
+
 /** Reads what an undo would do. */
 async function preview(s3, bucket, options) {
+  /** @type {Preview} */
   const found = { changes: [], warnings: new Map() };
   for await (const page of pages(s3, bucket, { ...options, preview: true })) {
     found.changes.push(...page.Changes);
@@ -121,7 +134,11 @@ async function preview(s3, bucket, options) {
   return found;
 }
 
-/** Returns the elements that show a preview, and selection, which returns the keys that the user has chosen in it. */
+/**
+ * Returns the elements that show a preview, and selection, which returns the keys that the user has chosen in it.
+ * @param {Preview} preview
+ * @param {(hasChanges: boolean) => void} enable
+ */
 function previewList({ changes, more, warnings, until }, enable) {
   const possible = changes.filter(c => !c.Error), denied = skipped(changes.filter(c => c.Error));
   const every = h('input', { type: 'checkbox', checked: true }), boxes = new Map(), sum = h('strong');
@@ -233,6 +250,7 @@ export async function undoDialog(app, bucket, prefix, given) {
     const { signal } = reading = new AbortController(), button = dialog.querySelector('.primary');
     button.disabled = true;
     found.replaceChildren(h('p', { class: 'dim' }, 'Looking for changes…'));
+    /** @type {Preview} */
     const result = await preview(app.s3, bucket, { ...options(), signal }).catch(error => ({ error }));
     if (signal.aborted) return;
     allChoice.hidden = !['lock-file', 'job-file'].some(kind => result.warnings?.has(kind)) && !(all.checked && !given?.all);

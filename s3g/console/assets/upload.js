@@ -64,7 +64,11 @@ async function droppedFiles(transfer) {
 
 export class Uploads {
   constructor(app) {
-    Object.assign(this, { app, items: [], waiting: [], running: 0, speed: new Speed() });
+    this.app = app;
+    this.items = [];
+    this.waiting = [];
+    this.running = 0;
+    this.speed = new Speed();
     this.panel = document.getElementById('uploads');
     addEventListener('beforeunload', event => { if (this.active().length) event.preventDefault(); });
   }
@@ -101,8 +105,8 @@ export class Uploads {
       await (item.file.size <= partSize ? this.#whole(item) : this.#multipart(item));
       Object.assign(item, { state: 'done', id: null });
     } catch (error) {
-      item.state = item.abort.signal.aborted ? 'canceled' : error.status === 412 ? 'exists' : 'failed';
-      item.error = error;
+      const state = item.abort.signal.aborted ? 'canceled' : error.status === 412 ? 'exists' : 'failed';
+      Object.assign(item, { state, error });
       if (item.state === 'canceled' || (item.state === 'failed' && !error.passing)) this.#cancel([item]);
     }
     this.#draw();
@@ -128,16 +132,18 @@ export class Uploads {
     if (!item.id) {
       const headers = { 'content-type': file.type || 'application/octet-stream' };
       const response = await s3.send('POST', { bucket, key, query: { uploads: '' }, headers, signal });
-      item.id = text(parse(await response.text()), 'UploadId');
+      Object.assign(item, { id: text(parse(await response.text()), 'UploadId') });
     }
     const step = Math.max(partSize, Math.ceil(file.size / maxParts / (1 << 20)) << 20);
     const numbers = Array.from({ length: Math.ceil(file.size / step) }, (_, i) => i + 1).filter(n => !item.parts[n]);
     const results = await Promise.allSettled(numbers.map(async n => {
       const query = { partNumber: String(n), uploadId: item.id };
-      item.parts[n] = await this.#send(item, n, file.slice((n - 1) * step, n * step), { query });
+      const { parts } = item;
+      parts[n] = await this.#send(item, n, file.slice((n - 1) * step, n * step), { query });
     }));
-    const failed = results.find(r => r.status === 'rejected');
-    if (failed) throw failed.reason;
+    for (const result of results) {
+      if (result.status === 'rejected') throw result.reason;
+    }
     const body = build('CompleteMultipartUpload', { Part: item.parts.map((ETag, PartNumber) => ({ PartNumber, ETag })).filter(Boolean) });
     const response = await s3.send('POST', { bucket, key, query: { uploadId: item.id }, headers: this.#headers(item), body, signal,
       checksum: false }); // here the header would be the checksum of the object

@@ -1,7 +1,7 @@
 // The versions of an object: comparing, downloading, restoring and deleting them.
 
 import { copyOntoItself } from './copy.js';
-import { ask, guard, h, icon, iconButton, notify, size, time } from './dom.js';
+import { ask, guard, h, iconButton, notify, size, time } from './dom.js';
 import { compareVersion } from './compare.js';
 import { restore } from './delete.js';
 import { download } from './download.js';
