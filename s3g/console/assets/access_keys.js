@@ -70,23 +70,23 @@ export const keysOf = async (iam, user) =>
 export async function keyDialog(app, { user = '', bucket = '', created }) {
   const buckets = bucket ? [{ name: bucket }] : await app.s3.buckets().catch(() => []);
   const name = h('input', { value: bucket, maxlength: '64', autofocus: true, autocomplete: 'off' });
-  const places = [['', 'No limit: all rights of the user'], ...buckets.map(b => [b.name, b.name])];
-  const place = select(places, bucket, { onchange: () => { kindField.hidden = !place.value; } });
+  const scopes = [['', 'No limit: all rights of the user'], ...buckets.map(b => [b.name, b.name])];
+  const scope = select(scopes, bucket, { onchange: () => { kindField.hidden = !scope.value; } });
   const kind = select(Object.keys(templates).map(title => [title, title]), 'Read and write');
   const kindField = field('Allow', kind, 'A key can never do more than its user.');
   const lastDay = h('input', { type: 'date' });
   kindField.hidden = !bucket;
   ask({
     title: 'Create access key', action: 'Create',
-    content: [field('Name', name, 'Optional: what the key is for'), field('Bucket', place), kindField,
+    content: [field('Name', name, 'Optional: what the key is for'), field('Bucket', scope), kindField,
       field('Valid until', lastDay, 'Without a date, the key does not expire.')],
     async submit() {
       const key = await createKey(new IAM(app.s3), user, {
         Name: name.value.trim(),
-        Policy: place.value && JSON.stringify(JSON.parse(templates[kind.value](place.value))),
+        Policy: scope.value && JSON.stringify(JSON.parse(templates[kind.value](scope.value))),
         Expiration: lastDay.value && new Date(`${lastDay.value}T23:59:59`).toISOString(),
       });
-      showKey(app, key, !user && !place.value);
+      showKey(app, key, !user && !scope.value);
       await created?.();
     },
   });

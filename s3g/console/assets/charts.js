@@ -2,7 +2,7 @@
 
 import { count, h, size, svg, time } from './dom.js';
 
-const width = 100, height = 30; // of the drawing, which is stretched to its place
+const width = 100, height = 30; // of the drawing, which is stretched to fill its element
 
 /**
  * Returns a chart with one or two lines of numbers, from the oldest to the newest. about describes it to

@@ -2,7 +2,7 @@
 
 import { ask, count, guard, h, notify } from './dom.js';
 import { maxKeys } from './s3.js';
-import { historyOf, momentOf, presentMoment, undoable, undoDialog } from './undo.js';
+import { historyOf, pointInTimeOf, presentPointInTime, undoable, undoDialog } from './undo.js';
 
 /** Deletes all versions of all objects in a bucket. progress receives their number. */
 export async function emptyBucket(s3, bucket, progress) {
@@ -42,8 +42,8 @@ export async function deleteObjects(app, bucket, { keys, folders }) {
 
   /** Returns the action that opens the undo of this deletion. It leaves later changes alone. */
   async function undoFromHistory() {
-    const prefix = app.folder?.prefix ?? '', at = momentOf(Date.parse(past.Now));
-    const until = await presentMoment(app.s3, bucket, { at, prefix }).catch(() => '');
+    const prefix = app.folder?.prefix ?? '', at = pointInTimeOf(Date.parse(past.Now));
+    const until = await presentPointInTime(app.s3, bucket, { at, prefix }).catch(() => '');
     return until && (() => undoDialog(app, bucket, prefix, { at, until, all: true, text: `the deletion of ${what}` }));
   }
 

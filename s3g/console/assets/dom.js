@@ -90,7 +90,7 @@ export function time(value, style = 'short') {
   return h('time', { datetime: iso, title: iso }, formats[style].format(date));
 }
 
-/** Replaces the children of an element. The focus remains on the control at the same place. */
+/** Replaces the children of an element. The focus remains on the control at the same position. */
 export function replace(element, children) {
   const controls = () => Array.from(element.querySelectorAll('a, button, input'));
   const focused = controls().indexOf(document.activeElement);

@@ -4,7 +4,7 @@ import { ask, count, field, h, icon, iconButton, select, shortName, size, svg, t
 import { download } from './download.js';
 import { readFolder } from './listing.js';
 import { crumbs, tabs } from './objects.js';
-import { accidentsOf, duration, earliest, isTime, localValue, momentOf, undoDialog } from './undo.js';
+import { changeSetsOf, duration, earliest, isTime, localValue, pointInTimeOf, undoDialog } from './undo.js';
 
 /** The number of names that the list shows at first, and that "Show more" adds. */
 const step = 500;
@@ -12,11 +12,11 @@ const step = 500;
 export async function historyPage(app, page) {
   const { bucket, prefix = '' } = page;
   const past = await app.s3.json({ bucket, query: { 'ozone-history': 'sizes' } });
-  const view = { app, bucket, prefix, past, accidents: [], rows: step, list: h('div'), at: page.at || momentOf(Date.parse(past.Now)) };
-  [view.accidents] = await Promise.all([accidentsOf(app.s3, bucket, prefix), fill(view)]);
+  const view = { app, bucket, prefix, past, changeSets: [], rows: step, list: h('div'), at: page.at || pointInTimeOf(Date.parse(past.Now)) };
+  [view.changeSets] = await Promise.all([changeSetsOf(app.s3, bucket, prefix), fill(view)]);
   return [
     h('div', { class: 'head' }, crumbs(app, bucket, prefix, { view: 'history', at: view.at }), tabs(app, bucket, 'history')),
-    timeline(view), accidents(view), view.list, snapshots(view),
+    timeline(view), changeSetList(view), view.list, snapshots(view),
   ];
 }
 
@@ -29,7 +29,7 @@ function timeline(view) {
   let timer;
   const choose = ms => {
     if (isNaN(ms)) return;
-    view.at = momentOf(ms);
+    view.at = pointInTimeOf(ms);
     clearTimeout(timer);
     timer = setTimeout(() => slider.isConnected && fill(view), 150);
   };
@@ -39,30 +39,30 @@ function timeline(view) {
   return h('div', { class: 'card timeline' },
     past.WindowSeconds > 0 && [slider, marks(view, from, now), h('div', { class: 'title dim' }, time(from * 1000), 'Now')],
     h('div', { class: 'bar' }, past.WindowSeconds > 0 && exact, h('small', {}, `${kept} The history takes ${size(past.Bytes)}.`),
-      app.may('s3:CreateBucket') && h('button', { type: 'button', onclick: () => fork(app, bucket, view.at === momentOf(now * 1000) ? null : view.at) }, icon('bucket'), 'Fork…'),
+      app.may('s3:CreateBucket') && h('button', { type: 'button', onclick: () => fork(app, bucket, view.at === pointInTimeOf(now * 1000) ? null : view.at) }, icon('bucket'), 'Fork…'),
       app.may('ozone:Undo') && h('button', { type: 'button', class: 'primary', onclick: () => undoDialog(app, bucket, prefix, { at: view.at }) }, icon('undo'), 'Undo later changes…')));
 }
 
-/** Returns the marks below the slider: when the accidents began. */
-function marks({ accidents }, from, now) {
+/** Returns the marks below the slider: when the change sets began. */
+function marks({ changeSets }, from, now) {
   const line = ({ began, text }) => {
     const x = `${Math.min(Math.max((Date.parse(began) / 1000 - from) / (now - from || 1), 0), 1) * 100}%`;
     return svg('line', { x1: x, x2: x, y1: 0, y2: '100%' }, svg('title', {}, text));
   };
-  return svg('svg', { class: 'marks', role: 'img', 'aria-label': 'Times of changes' }, ...accidents.map(line));
+  return svg('svg', { class: 'marks', role: 'img', 'aria-label': 'Times of changes' }, ...changeSets.map(line));
 }
 
 /** Returns the list of who has deleted or replaced what. */
-function accidents({ app, bucket, prefix, accidents }) {
+function changeSetList({ app, bucket, prefix, changeSets }) {
   const row = a => h('tr', {}, h('td', { class: 'name' }, icon('user'), h('bdi', {}, a.text)), h('td', { class: 'date' }, time(a.began, 'medium')),
     h('td', { class: 'tools' }, app.may('ozone:Undo') && h('button', { type: 'button', 'aria-label': `Undo: ${a.text}`, onclick: () => undoDialog(app, bucket, prefix, a) }, 'Undo…')));
-  return accidents.length > 0 && h('section', { 'aria-label': 'Deleted and replaced' }, h('div', { class: 'title' }, h('h2', {}, 'Deleted and replaced')),
+  return changeSets.length > 0 && h('section', { 'aria-label': 'Deleted and replaced' }, h('div', { class: 'title' }, h('h2', {}, 'Deleted and replaced')),
     h('div', { class: 'card' }, h('table', { class: 'list flow' },
       h('thead', {}, h('tr', {}, h('th', {}, 'Change'), h('th', { class: 'date' }, 'Time'), h('th', {}, h('span', { class: 'hidden' }, 'Actions')))),
-      h('tbody', {}, accidents.map(row)))));
+      h('tbody', {}, changeSets.map(row)))));
 }
 
-/** Opens the dialog that forks a bucket, as it is or as it was at a moment. */
+/** Opens the dialog that forks a bucket, as it is or as it was at a point in time. */
 function fork(app, bucket, at) {
   const name = h('input', { required: true, value: `${bucket.slice(0, 58)}-fork`, autofocus: true, autocomplete: 'off', spellcheck: 'false', autocapitalize: 'none' });
   const expires = select([['', 'Never'], ...[3600, 86400, 7 * 86400].map(seconds => [String(seconds), `After ${duration(seconds)}`])]);
@@ -81,7 +81,7 @@ function fork(app, bucket, at) {
   });
 }
 
-/** Reads the folder at the chosen moment and shows it. */
+/** Reads the folder at the chosen point in time and shows it. */
 async function fill(view) {
   const { app, bucket, prefix, at, list } = view, root = `.snapshot/${at}/`;
   if (list.isConnected) history.replaceState(null, '', app.url({ bucket, view: 'history', prefix, at }));

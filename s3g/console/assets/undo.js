@@ -18,16 +18,16 @@ export const undoable = past => !past ? 'You may not be able to undo this.'
   : past.WindowSeconds ? `You can undo this for up to ${duration(past.WindowSeconds)}.`
   : 'This cannot be undone, because undo is off for this bucket.';
 
-/** Returns a time as a moment: the name of a state of a bucket. Other moments are the names of snapshots. */
-export const momentOf = ms => new Date(ms).toISOString().replace(/\.\d+/, '');
+/** Returns a time as a point in time, which names a state of a bucket. The name of a snapshot is one too. */
+export const pointInTimeOf = ms => new Date(ms).toISOString().replace(/\.\d+/, '');
 
-export const isTime = moment => moment.includes(':');
+export const isTime = pointInTime => pointInTime.includes(':');
 
 /** Returns a time as the value of an input. */
 export const localValue = ms => new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
 
 /** Returns who has deleted or replaced what in a folder, the latest first. Each entry has the options of its undo. */
-export async function accidentsOf(s3, bucket, prefix) {
+export async function changeSetsOf(s3, bucket, prefix) {
   const all = await s3.json({ bucket, query: { 'ozone-accidents': '', prefix } }).catch(() => []);
   return all.map((a, i) => ({
     text: a.Description + (a.IsPart ? ', as part of a longer series' : ''), began: a.Began, at: a.At, until: a.Until, by: a.By, prefix,
@@ -46,8 +46,8 @@ async function* pages(s3, bucket, { at, until = '', by = '', prefix = '', delete
   }
 }
 
-/** Returns the present moment more exactly than a time can. options are those of the undo that is to end there. */
-export const presentMoment = async (s3, bucket, options) => (await pages(s3, bucket, { ...options, preview: true }).next()).value.Began;
+/** Returns the present point in time more exactly than a timestamp can. options are those of the undo that is to end there. */
+export const presentPointInTime = async (s3, bucket, options) => (await pages(s3, bucket, { ...options, preview: true }).next()).value.Began;
 
 /** Why a change is not undone. */
 const reasons = {
@@ -171,27 +171,27 @@ function previewList({ changes, more, warnings, until }, enable) {
   };
 }
 
-/** Returns the controls with which the user chooses an accident or a time, and read, which returns the choice. */
+/** Returns the controls with which the user chooses a change set or a time, and read, which returns the choice. */
 async function chooser(s3, bucket, prefix) {
-  const [past, accidents] = await Promise.all([historyOf(s3, bucket), accidentsOf(s3, bucket, prefix)]);
+  const [past, changeSets] = await Promise.all([historyOf(s3, bucket), changeSetsOf(s3, bucket, prefix)]);
   const now = past ? Date.parse(past.Now) : s3.now().getTime(), oldest = past ? Date.parse(past.Oldest) : 0;
-  const times = [5 * 60, 15 * 60, 3600, 6 * 3600, 86400].map(seconds => [momentOf(now - seconds * 1000), `${duration(seconds)} ago`]);
+  const times = [5 * 60, 15 * 60, 3600, 6 * 3600, 86400].map(seconds => [pointInTimeOf(now - seconds * 1000), `${duration(seconds)} ago`]);
   const kept = times.filter(([at]) => Date.parse(at) >= oldest + 60_000);
   const since = select([...kept, ...(past?.Snapshots ?? []).map(s => [s.Name, `Snapshot ${s.Name}`]).reverse(), ['', 'Another time']]);
   const exact = h('input', { type: 'datetime-local', step: '1', value: localValue(now), max: localValue(now) });
   const sinceField = field('Since', since), exactField = field('Time', exact);
-  const buttons = [...accidents, null].map((_, i) => h('input', { type: 'radio', name: 'accident', checked: i === 0 }));
+  const buttons = [...changeSets, null].map((_, i) => h('input', { type: 'radio', name: 'changeSet', checked: i === 0 }));
   return {
     elements: [
-      accidents.length > 0 && h('ul', { class: 'names choices' }, accidents.map((a, i) => h('li', {}, choice(buttons[i], a.text, time(a.began, 'medium')))),
+      changeSets.length > 0 && h('ul', { class: 'names choices' }, changeSets.map((a, i) => h('li', {}, choice(buttons[i], a.text, time(a.began, 'medium')))),
         h('li', {}, choice(buttons.at(-1), 'All changes since a time'))),
       sinceField, exactField,
     ],
     read() {
-      const accident = accidents[buttons.findIndex(r => r.checked)];
-      sinceField.hidden = !!accident;
-      exactField.hidden = !!accident || !!since.value;
-      return accident ?? { prefix, at: since.value || (exact.value && momentOf(Date.parse(exact.value))) };
+      const changeSet = changeSets[buttons.findIndex(r => r.checked)];
+      sinceField.hidden = !!changeSet;
+      exactField.hidden = !!changeSet || !!since.value;
+      return changeSet ?? { prefix, at: since.value || (exact.value && pointInTimeOf(Date.parse(exact.value))) };
     },
   };
 }
