@@ -172,7 +172,7 @@ func (e *edit) moveToBackup(tx *table.Txn, c *ompb.ContainerInfo) {
 		return
 	}
 	// The container takes this share of what the disks could hold with its scheme.
-	e.Load += float64(c.UsedBytes) / float64(max(e.schemeOf(c).Room(e.Free), 1))
+	e.Load += float64(c.UsedBytes) / float64(max(e.schemeOf(c).UsableSpace(e.Free), 1))
 }
 
 // schemeOf estimates how a container will be stored. Copies count as a scheme with one data shard.

@@ -2,6 +2,7 @@ package ompb
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -63,23 +64,25 @@ func (s Scheme) Copies() Scheme {
 	return Scheme{1, s.Parity}
 }
 
-// Room returns how many bytes of large objects fit on disks with this free space. Each shard of an object needs a
-// disk of its own, so the largest of unequal disks cannot be filled. Fewer data shards may fill them better.
-func (s Scheme) Room(free []uint64) (room uint64) {
+// UsableSpace returns how many bytes of large objects fit on disks with this free space. Each shard of an object needs
+// a disk of its own, so the largest of unequal disks cannot be filled. Fewer data shards may fill them better.
+func (s Scheme) UsableSpace(free []uint64) (usable uint64) {
 	free = slices.Sorted(slices.Values(free))
 	for data := 1; data <= s.Data && data+s.Parity <= len(free); data++ {
-		// Each of the i largest disks takes one shard of every object. The rest share the other shards.
-		shard := ^uint64(0)
-		rest := uint64(0)
+		// A large disk takes at most one shard of every object, so the smaller disks must hold all other shards. With
+		// 2+1 shards on disks of 1, 1 and 10 TB, the two small disks hold two shards, which limits each to 1 TB.
+		shardSize := uint64(math.MaxUint64)
+		var onSmaller uint64 // the free space of the disks up to i
 		for i, bytes := range free {
-			rest += bytes
-			if len(free)-1-i < data+s.Parity {
-				shard = min(shard, rest/uint64(data+s.Parity-(len(free)-1-i)))
+			onSmaller += bytes
+			largerDisks := len(free) - 1 - i
+			if shardsLeft := data + s.Parity - largerDisks; shardsLeft > 0 {
+				shardSize = min(shardSize, onSmaller/uint64(shardsLeft))
 			}
 		}
-		room = max(room, shard*uint64(data))
+		usable = max(usable, shardSize*uint64(data))
 	}
-	return room
+	return usable
 }
 
 // ResolveScheme returns the scheme for a name of SchemeName. fallback is the default of the cluster, which does not
@@ -89,7 +92,7 @@ func ResolveScheme(replication, name, fallback string, auto func() Scheme) Schem
 		name = fallback
 	}
 	if strings.EqualFold(name, SchemeAuto) {
-		const copiesMayFail = 2
+		const copiesMayFail = 2 // of three replicas, for which the zero Scheme stands
 		chosen := auto()
 		if usual, _ := ParseScheme(fallback); usual.Parity > max(chosen.Parity, copiesMayFail) {
 			return usual
@@ -113,7 +116,12 @@ func (s Scheme) String() string {
 func ParseScheme(name string) (s Scheme, ok bool) {
 	name = strings.TrimSuffix(strings.ToLower(name), "-1024k") + "-1024k"
 	_, err := fmt.Sscanf(name, "rs-%d-%d-", &s.Data, &s.Parity)
-	if err != nil || s.String() != name || s.Data < 2 || s.Data > maxData || s.Parity < 1 || s.Parity > maxParity {
+	if err != nil || s.String() != name { // Sscanf ignores what follows the numbers
+		return Scheme{}, false
+	}
+	validData := 2 <= s.Data && s.Data <= maxData
+	validParity := 1 <= s.Parity && s.Parity <= maxParity
+	if !validData || !validParity {
 		return Scheme{}, false
 	}
 	return s, true

@@ -35,7 +35,7 @@ func TestRoom(t *testing.T) {
 		{[]uint64{9, 2, 9}, 1, 0, 20},
 		{[]uint64{100, 0, 4, 4, 4}, 1, 2, 6},
 	} {
-		if got := (Scheme{c.data, c.parity}).Room(c.free); got != c.want {
+		if got := (Scheme{c.data, c.parity}).UsableSpace(c.free); got != c.want {
 			t.Errorf("%+v: %d", c, got)
 		}
 	}
