@@ -29,9 +29,10 @@ func (s *Server) sealTarget(req *ompb.Request) *ompb.Request {
 	}
 	req = proto.CloneOf(req)
 	a := req.GetChangeTargets().GetAddress()
-	a.SealedSecret = nil
+	a.SealedSecret = nil // only om may set it
 	if s.cfg.Secure {
-		a.Secret, a.SealedSecret = "", s.secrets.Sealer.Seal(a.SealedAs(), a.Secret)
+		a.SealedSecret = s.secrets.Sealer.Seal(a.SealedAs(), a.Secret)
+		a.Secret = ""
 	}
 	return req
 }
@@ -46,13 +47,14 @@ func (s *Server) completeTargets(resp *ompb.Response) (err error) {
 		}
 	}
 	t := resp.GetUnsent().GetTarget()
-	switch a := t.GetAddress(); {
-	case !t.Enabled() || a.SealedSecret == nil:
-	case !s.cfg.Secure:
-		err = ozerr.New(ozerr.InvalidRequest, "the secret of the target is from secure mode: add the target again")
-	default:
-		a.Secret, err = s.secrets.Sealer.Open(a.SealedAs(), a.SealedSecret)
+	address := t.GetAddress()
+	if !t.Enabled() || address.SealedSecret == nil {
+		return nil
 	}
+	if !s.cfg.Secure {
+		return ozerr.New(ozerr.InvalidRequest, "the secret of the target is from secure mode: add the target again")
+	}
+	address.Secret, err = s.secrets.Sealer.Open(address.SealedAs(), address.SealedSecret)
 	return err
 }
 
@@ -76,47 +78,51 @@ func (s *Server) withReplications(reports []*ompb.JobStatus) (all []*ompb.JobSta
 		}
 	}
 	for _, t := range resp.GetTargets().GetTargets() {
-		if !t.Enabled() {
-			continue
+		if t.Enabled() {
+			all = append(all, replicationStatus(t, reports))
 		}
-		j := jobOf(t, reports)
-		outage := int64(0)
-		if j.Report.Error != "" {
-			outage = j.Report.GetAgeNs()
-			j.Report.Error = "nothing can be sent: " + j.Report.Error
-		}
-		age := outage
-		if t.OldestNs != 0 {
-			age = max(time.Now().UnixNano()-t.OldestNs, outage)
-		}
-		j.Report = &ompb.JobReport{
-			Title: "Replication", Text: describeTarget(t),
-			AgeNs: &age, LateAfterNs: int64(replicationLate), Waiting: t.Waiting - t.Failed, Failed: t.Failed,
-			Error: cmp.Or(j.Report.Error, t.Failure),
-		}
-		if sendsExisting(t) {
-			j.Report.AgeNs = nil
-			j.Report.Text = j.Report.Text + ", with existing objects"
-		}
-		if t.LeftOut > 0 {
-			j.Report.Text += fmt.Sprintf("; %d versions were received by replication or import, and not forwarded",
-				t.LeftOut)
-		}
-		if t.LostDeletions {
-			j.Report.Text += "; the target may still have versions that were deleted here"
-		}
-		if t.Scan != nil && !j.Running { // only the sender moves a scan on
-			age = max(age, time.Now().UnixNano()-t.ScanBeganNs)
-		}
-		j.Late = age > int64(replicationLate) || outage > int64(outageTolerated)
-		if t.Unchecked != 0 {
-			j.Late = true
-			j.Report.AgeNs = nil
-			j.Report.Error = strings.TrimSuffix(t.Doubt()+"; "+j.Report.Error, "; ")
-		}
-		all = append(all, j)
 	}
 	return all
+}
+
+// replicationStatus describes how far the replication to a target lags behind, and why.
+func replicationStatus(t *ompb.ReplicationTarget, reports []*ompb.JobStatus) *ompb.JobStatus {
+	j := jobOf(t, reports)
+	outage := int64(0) // for how long the sender has been unable to use the target
+	if j.Report.Error != "" {
+		outage = j.Report.GetAgeNs()
+		j.Report.Error = "nothing can be sent: " + j.Report.Error
+	}
+	age := outage // of the oldest unsent change, but at least as long as the outage
+	if t.OldestNs != 0 {
+		age = max(time.Now().UnixNano()-t.OldestNs, outage)
+	}
+	j.Report = &ompb.JobReport{
+		Title: "Replication", Text: describeTarget(t),
+		AgeNs: &age, LateAfterNs: int64(replicationLate), Waiting: t.Waiting - t.Failed, Failed: t.Failed,
+		Error: cmp.Or(j.Report.Error, t.Failure),
+	}
+	if sendsExisting(t) {
+		j.Report.AgeNs = nil // there is no time yet up to which the target is complete
+		j.Report.Text += ", with existing objects"
+	}
+	if t.LeftOut > 0 {
+		j.Report.Text += fmt.Sprintf("; %d versions were received by replication or import, and not forwarded",
+			t.LeftOut)
+	}
+	if t.LostDeletions {
+		j.Report.Text += "; the target may still have versions that were deleted here"
+	}
+	if t.Scan != nil && !j.Running { // only the sender moves a scan on
+		age = max(age, time.Now().UnixNano()-t.ScanBeganNs)
+	}
+	j.Late = age > int64(replicationLate) || outage > int64(outageTolerated)
+	if t.Unchecked != 0 {
+		j.Late = true
+		j.Report.AgeNs = nil
+		j.Report.Error = strings.TrimSuffix(t.UncheckedWarning()+"; "+j.Report.Error, "; ")
+	}
+	return j
 }
 
 func describeTarget(t *ompb.ReplicationTarget) string {

@@ -171,7 +171,7 @@ func targetFrom(t *ompb.ReplicationTarget) Target {
 		ID:            t.GetId(), SourceID: t.GetBucketId(), Job: t.Job(), Enabled: t.Enabled(),
 		Source:  BucketRef{Volume: t.GetSourceVolume(), Bucket: t.GetSourceBucket()},
 		Waiting: t.GetWaiting() - t.GetFailed(), Failed: t.GetFailed(), Sent: t.GetSent(), SentBytes: t.GetSentBytes(),
-		LeftOut: t.GetLeftOut(), WhyUnverified: t.Doubt(), LostDeletions: t.GetLostDeletions(),
+		LeftOut: t.GetLeftOut(), WhyUnverified: t.UncheckedWarning(), LostDeletions: t.GetLostDeletions(),
 		Scanning: t.GetScan() != nil, ScanBegan: fromNS(t.GetScanBeganNs()), ScanEnded: fromNS(t.GetScanEndedNs()),
 		Oldest: fromNS(t.GetOldestNs()), Failure: t.GetFailure(), Trouble: t.GetTrouble(), row: t,
 	}

@@ -27,9 +27,9 @@ func (x *ReplicationTargets) MarkUnchecked(index uint64) {
 	}
 }
 
-// Doubt says why the target may lack objects although nothing waits, and what to do. It returns "" if there is no
-// such reason.
-func (x *ReplicationTarget) Doubt() string {
+// UncheckedWarning says why the target may lack objects although nothing waits, and what to do. It returns "" if there
+// is no such reason.
+func (x *ReplicationTarget) UncheckedWarning() string {
 	if x.GetUnchecked() == 0 {
 		return ""
 	}
