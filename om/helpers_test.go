@@ -58,7 +58,7 @@ func testConfig(t testing.TB, dir string) (Config, *clock) {
 	c := DefaultConfig()
 	c.Dir, c.Address, c.HTTPAddress = dir, "", ""
 	c.Blocks.AllocateWait, c.TaskInterval, c.Blocks.DeleteInterval, c.Blocks.DeleteGrace = 50*time.Millisecond, 5*time.Millisecond, 5*time.Millisecond, 0
-	c.Events.Pace = 5 * time.Millisecond
+	c.Events.PollInterval = 5 * time.Millisecond
 	c.Blocks.ContainerSize, c.Blocks.BlockSize, c.Placement.StaleAfter = 1000, 100, time.Millisecond
 	c.Now, c.DatanodeWait, c.Raft.Network = clk.now, 0, new(withoutDatanodes)
 	c.History.Window = 0 // most tests expect that a deletion frees blocks

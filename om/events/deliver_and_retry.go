@@ -48,11 +48,11 @@ func (s *sender) run(ctx context.Context, node *raftnode.Node) {
 			continue
 		case <-wait.C:
 		}
-		pause := s.cfg.Pace
+		pause := s.cfg.PollInterval
 		switch err := s.deliver(ctx, node); {
 		case err == nil:
 			s.backoff.Reset()
-		case errors.Is(err, ozerr.NotLeader) || ctx.Err() != nil:
+		case errors.Is(err, ozerr.NotLeader) || ctx.Err() != nil: // not a failure of the target
 		default:
 			pause = max(pause, s.backoff.Next())
 			s.metrics.failures.WithLabelValues(s.name).Inc()
@@ -124,7 +124,8 @@ func (s *sender) next(ctx context.Context, node *raftnode.Node) (events []*ompb.
 			return tx.Err()
 		}
 		for _, e := range state.Events(tx, s.name, s.index, s.ordinal) {
-			if events = append(events, e); len(events) == batchSize {
+			events = append(events, e)
+			if len(events) == batchSize {
 				break
 			}
 		}

@@ -91,7 +91,7 @@ func (d *Dispatcher) SendTests(req *ompb.Request) {
 		sent[name] = true
 		select {
 		case s.tests <- TestEvent(req.GetSetBucket().GetRef().GetBucket(), req.RequestId, time.Now()):
-		default:
+		default: // the queue is full, and the request must not wait for a target
 		}
 	}
 }
@@ -127,14 +127,14 @@ func forget(ctx context.Context, node *raftnode.Node, events []*ompb.EventInfo) 
 
 // Config of the delivery of events. internal/conf/settings.go describes the settings.
 type Config struct {
-	Targets []string      `conf:"mini.om.notification.targets"` // see Open
-	Timeout time.Duration `conf:"mini.om.notification.timeout"`
-	Backlog int           `conf:"mini.om.notification.backlog"`
-	Region  string        `conf:"mini.s3g.region"` // in events
-	Pace    time.Duration // between two looks for new events
+	Targets      []string      `conf:"mini.om.notification.targets"` // see Open
+	Timeout      time.Duration `conf:"mini.om.notification.timeout"`
+	Backlog      int           `conf:"mini.om.notification.backlog"`
+	Region       string        `conf:"mini.s3g.region"` // in events
+	PollInterval time.Duration // between two looks for new events
 
 	AuthoritiesDir string `conf:"mini.tls.authorities.dir"`
 }
 
 // DefaultConfig returns the defaults.
-func DefaultConfig() Config { return conf.WithDefaults(Config{Pace: 100 * time.Millisecond}) }
+func DefaultConfig() Config { return conf.WithDefaults(Config{PollInterval: 100 * time.Millisecond}) }
