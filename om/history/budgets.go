@@ -1,5 +1,5 @@
 // This file enforces the space budgets of the history. Only unprotected past versions count towards a
-// budget. That excludes originals (see give_way.go), versions that a snapshot shows, and versions that
+// budget. That excludes originals (see eviction.go), versions that a snapshot shows, and versions that
 // an administrator's undo has replaced.
 
 package history
@@ -26,26 +26,36 @@ type survey struct {
 // negligible. If the unprotected history of all buckets exceeds the budget of the store, it also evicts,
 // starting with the bucket that has the most. bytes is the total size of all histories.
 func (s *Service) keepBudgets(ctx context.Context, a agenda, bytes uint64) (more bool, err error) {
-	if a.room.Capacity == 0 { // unknown
+	if a.space.Capacity == 0 { // unknown
 		return false, nil
 	}
-	budget := a.room.Budget()
-	own := func(b bucket) uint64 { return max(b.quota, diskspace.Negligible(a.room.Capacity)) }
+	budget := a.space.Budget()
+	allowance := func(b bucket) uint64 { return max(b.quota, diskspace.Negligible(a.space.Capacity)) }
+	// A survey reads a whole history, so leave out the buckets that cannot exceed a budget.
 	buckets, err := s.byUnprotected(slices.DeleteFunc(slices.Clone(a.buckets), func(b bucket) bool {
-		return b.Bytes == 0 || (bytes <= budget && b.Bytes <= own(b))
+		withinBudgets := bytes <= budget && b.Bytes <= allowance(b)
+		return b.Bytes == 0 || withinBudgets
 	}))
+	if err != nil {
+		return false, err
+	}
 	var total uint64
 	for _, b := range buckets {
 		total += b.unprotected
 	}
-	for i := 0; i < len(buckets) && !more && err == nil; i++ {
-		b := buckets[i]
-		if over := max(b.unprotected-min(b.unprotected, own(b)), total-min(total, budget)); over > 0 {
-			more, err = s.giveWay(ctx, a, b, &demand{left: over})
-			total -= b.unprotected
+	for _, b := range buckets {
+		excessOfBucket := b.unprotected - min(b.unprotected, allowance(b))
+		excessOfStore := total - min(total, budget)
+		excess := max(excessOfBucket, excessOfStore)
+		if excess == 0 {
+			continue
 		}
+		if more, err = s.evictUnprotected(ctx, a, b, &demand{left: excess}); more || err != nil {
+			return more, err
+		}
+		total -= b.unprotected // the bucket has nothing left to evict
 	}
-	return more, err
+	return false, nil
 }
 
 // byUnprotected returns a copy of buckets with the field unprotected set, sorted by that field in descending order.
@@ -56,9 +66,12 @@ func (s *Service) byUnprotected(buckets []bucket) ([]bucket, error) {
 			last := &s.ledgerOf(b).survey
 			of := [3]uint64{b.Objects, b.Bytes, b.first}
 			began := time.Now()
-			if last.of != of && (b.Objects <= smallHistory || !began.Before(last.again)) {
+			hasChanged := last.of != of
+			isAffordable := b.Objects <= smallHistory || !began.Before(last.again)
+			if hasChanged && isAffordable {
 				protected := state.ProtectedBytes(tx, b.id, b.BucketHistory, b.first)
-				*last = survey{of, protected, time.Now().Add(100 * time.Since(began))}
+				rest := 100 * time.Since(began) // so the surveys of a bucket take about 1 % of the time
+				*last = survey{of: of, protected: protected, again: time.Now().Add(rest)}
 			}
 			buckets[i].unprotected = b.Bytes - min(b.Bytes, last.protected)
 		}

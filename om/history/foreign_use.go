@@ -75,6 +75,7 @@ func (f *ForeignUse) Note(now time.Time, disk string, use DiskUse) (taken uint64
 	return f.disks[disk].taken()
 }
 
+// note adds the growth of the store to d.written, and keeps d.peaks[0] the highest value within foreignPatience.
 func (d *watchedDisk) note(now time.Time, use DiskUse) {
 	if use.Own > d.last.Own && use.Free < d.last.Free { // files that a datanode merely reports late take no space
 		d.written += min(use.Own-d.last.Own, d.last.Free-use.Free)
@@ -84,6 +85,7 @@ func (d *watchedDisk) note(now time.Time, use DiskUse) {
 	}
 	d.last = use
 	present := peak{use.share() + d.written, now}
+	// This is a sliding maximum: a peak that the present value reaches can never be the highest again.
 	d.peaks = slices.DeleteFunc(d.peaks, func(p peak) bool {
 		return p.bytes <= present.bytes || now.Sub(p.at) > foreignPatience
 	})
@@ -129,7 +131,8 @@ func (f *ForeignUse) changedShares() map[string]uint64 {
 	maps.Copy(shares, f.saved) // some disks may not have reported yet
 	for name, d := range f.disks {
 		share := d.last.share() + d.taken()
-		if max(share, shares[name])-min(share, shares[name]) > diskspace.Negligible(share) {
+		difference := max(share, shares[name]) - min(share, shares[name])
+		if difference > diskspace.Negligible(share) {
 			shares[name] = share
 		}
 	}

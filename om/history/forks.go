@@ -14,7 +14,7 @@ import (
 
 // copyFork copies a page of keys to a fork, and reports whether there are more.
 func (s *Service) copyFork(ctx context.Context, b bucket) (bool, error) {
-	if s.room().MetadataFull { // a round can have a page for each of a thousand forks
+	if s.freeSpace().MetadataFull { // a round can have a page for each of a thousand forks
 		return false, nil
 	}
 	resp, err := s.node.Change(ctx, ompb.New(&ompb.CopyFork{Ref: b.ref()}))
@@ -23,15 +23,23 @@ func (s *Service) copyFork(ctx context.Context, b bucket) (bool, error) {
 
 // hasExpired reports whether a bucket is a fork whose lifetime is over. A fork with snapshots does not expire.
 func (s *Service) hasExpired(b bucket) bool {
-	return b.ExpiresNs != 0 && b.ExpiresNs < s.clock.Now().Earliest.UnixNano() && s.clock.Good() &&
-		b.Deleted == nil && !b.Copying && b.Snapshots == 0
+	isDue := b.ExpiresNs != 0 && b.ExpiresNs < s.clock.Now().Earliest.UnixNano()
+	if !isDue || !s.clock.Good() {
+		return false
+	}
+	mustStay := b.Copying || b.Snapshots > 0
+	return b.Deleted == nil && !mustStay
 }
 
 // deleteFork deletes a page of an expired fork's contents, or the fork itself once it is empty, and reports
 // whether more can be deleted right away. These are ordinary deletions, so they can be undone.
 func (s *Service) deleteFork(ctx context.Context, b bucket) (bool, error) {
 	var req *ompb.Request
-	if err := s.node.View(func(tx *table.Txn) error { req = nextDeletion(tx, b); return tx.Err() }); err != nil {
+	err := s.node.View(func(tx *table.Txn) error {
+		req = nextDeletion(tx, b)
+		return tx.Err()
+	})
+	if err != nil {
 		return false, err
 	}
 	if req == nil {
@@ -43,15 +51,16 @@ func (s *Service) deleteFork(ctx context.Context, b bucket) (bool, error) {
 		return false, nil
 	}
 	deleted := func(r *ompb.DeleteResult) bool { return r.Error == nil }
-	return req.GetAbortUpload() != nil || slices.ContainsFunc(resp.GetDeletes().GetResults(), deleted), err
+	madeProgress := req.GetAbortUpload() != nil || slices.ContainsFunc(resp.GetDeletes().GetResults(), deleted)
+	return madeProgress, err
 }
 
 // nextDeletion returns the next request needed to delete a fork, or nil if the fork is gone or has object lock. If
 // a new bucket takes the fork's name in the meantime, the request cannot affect that bucket unless it is empty.
 func nextDeletion(tx *table.Txn, b bucket) *ompb.Request {
 	ref := b.ref()
-	if info := state.Read(tx, ompb.New(&ompb.GetBucket{Ref: ref})).GetBucket(); info.GetId() != b.id ||
-		info.ObjectLock != nil {
+	info := state.Read(tx, ompb.New(&ompb.GetBucket{Ref: ref})).GetBucket()
+	if info.GetId() != b.id || info.ObjectLock != nil {
 		return nil
 	}
 	var keys []*ompb.KeyToDelete

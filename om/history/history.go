@@ -53,12 +53,12 @@ type Clock interface {
 // Service does the background work. Configure, Shortage, Held, HasExamined, Evictable, OwnBytes and PastBytes are
 // safe for concurrent use.
 type Service struct {
-	cfg     Config
-	log     zerolog.Logger
-	node    Log
-	clock   Clock
-	room    func() Room
-	metrics *metrics
+	cfg       Config
+	log       zerolog.Logger
+	node      Log
+	clock     Clock
+	freeSpace func() Space
+	metrics   *metrics
 
 	steps    int                // of the last round, see bucketsPerStep
 	resting  int                // intervals until the next round
@@ -76,17 +76,19 @@ type Service struct {
 	massChanges atomic.Pointer[[]string] // see MassChanges
 }
 
-// New returns a Service. room returns the free space.
-func New(cfg Config, log zerolog.Logger, node Log, clock Clock, room func() Room, r prometheus.Registerer) *Service {
+// New returns a Service. freeSpace returns the free space.
+func New(cfg Config, log zerolog.Logger, node Log, clock Clock, freeSpace func() Space,
+	r prometheus.Registerer) *Service {
 	return &Service{
-		cfg: cfg, log: log, node: node, clock: clock, room: room, metrics: newMetrics(r, node),
+		cfg: cfg, log: log, node: node, clock: clock, freeSpace: freeSpace, metrics: newMetrics(r, node),
 		ledgers: map[uint64]*ledger{},
 	}
 }
 
 // Batch does a round if it is due, see Round. The leader calls it at each interval.
 func (s *Service) Batch(ctx context.Context) (more bool, err error) {
-	if s.resting > 0 && !s.room().endsSoon() {
+	// With thousands of buckets, some intervals are skipped (see bucketsPerStep), unless the store is about to be full.
+	if s.resting > 0 && !s.freeSpace().endsSoon() {
 		s.resting--
 		return false, s.Configure(ctx)
 	}
@@ -109,7 +111,8 @@ func (s *Service) Configure(ctx context.Context) error {
 	}
 	want := &ompb.ConfigureHistory{DefaultWindowNs: int64(s.cfg.Window)}
 	stored := all.GetDefaultWindowNs()
-	if stored == want.DefaultWindowNs || (s.cfg.WindowIsDefault && stored > want.DefaultWindowNs) {
+	defaultWouldShorten := s.cfg.WindowIsDefault && stored > want.DefaultWindowNs
+	if stored == want.DefaultWindowNs || defaultWouldShorten {
 		return nil
 	}
 	_, err = s.node.Change(ctx, ompb.New(want))
@@ -133,16 +136,26 @@ type bucket struct {
 
 func (b bucket) ref() *ompb.BucketRef { return &ompb.BucketRef{Volume: b.Volume, Bucket: b.Bucket} }
 
+// hasTimedSnapshots reports whether snapshots of the bucket have to be taken or deleted as time passes.
+func (b bucket) hasTimedSnapshots() bool {
+	if b.Deleted != nil {
+		return false
+	}
+	return b.Schedule != nil || b.ExpiringSnapshots > 0
+}
+
+func (s *Service) maySchedule(a agenda) bool { return !a.paused && s.clock.Good() }
+
 // agenda is what a round has to do.
 type agenda struct {
-	room               Room
+	space              Space
 	buckets            []bucket
 	applied            uint64
 	dayAgo             uint64 // raft index a day ago; 0: unknown
 	old                uint64 // versions written up to this raft index may be older than a day; 0: unknown
-	paused             bool   // om's disk has no room for forks and scheduled snapshots
+	paused             bool   // om's disk has no space for forks and scheduled snapshots
 	restored           bool   // the store is paused after a restore, so nothing expires by its age
-	pointsInTimeBefore int64  // the moments before this time expire; 0: none do
+	pointsInTimeBefore int64  // the points in time before this time expire; 0: none do
 }
 
 // Round does a few pages of each kind of work for each bucket, so that no bucket waits for another, and
@@ -152,25 +165,21 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 		return false, err
 	}
 	var a agenda
-	if err := s.node.View(func(tx *table.Txn) error { a = s.readAgenda(tx); return tx.Err() }); err != nil {
+	err = s.node.View(func(tx *table.Txn) error {
+		a = s.readAgenda(tx)
+		return tx.Err()
+	})
+	if err != nil {
 		return false, err
 	}
-	a.room = s.room()
-	a.paused = a.room.MetadataFull || a.restored
-	if bytes := uint64(s.metrics.count(a.buckets, s.OwnBytes)); len(a.buckets) >= bucketsPerStep {
-		s.past.Store(&bytes)
-	} else {
-		s.past.Store(nil)
-	}
-	maps.DeleteFunc(s.ledgers, func(id uint64, _ *ledger) bool {
-		_, exists := slices.BinarySearchFunc(a.buckets, id,
-			func(b bucket, id uint64) int { return cmp.Compare(b.id, id) })
-		return !exists
-	})
-	s.steps = min(len(a.buckets)/bucketsPerStep, maxSteps)
+	a.space = s.freeSpace()
+	a.paused = a.space.MetadataFull || a.restored
+	s.noteBuckets(a.buckets)
 	var errs []error
 	note := func(again bool, err error) {
-		more = more || (again && err == nil)
+		if again && err == nil {
+			more = true
+		}
 		errs = append(errs, err)
 	}
 	note(s.shrink(ctx, a))
@@ -179,7 +188,8 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 	}
 	note(s.watch(ctx, a))
 	for _, b := range a.buckets {
-		if b.next != 0 && b.next <= b.due && !a.restored {
+		hasDueVersions := b.next != 0 && b.next <= b.due
+		if hasDueVersions && !a.restored {
 			note(s.pages(ctx, b, s.expireDue))
 		}
 		if b.Copying {
@@ -188,14 +198,31 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 		if s.hasExpired(b) && !a.paused {
 			note(s.pages(ctx, b, s.deleteFork))
 		}
-		if (b.Schedule != nil || b.ExpiringSnapshots > 0) && b.Deleted == nil && !a.paused && s.clock.Good() {
+		if b.hasTimedSnapshots() && s.maySchedule(a) {
 			note(false, s.schedule(ctx, b))
 		}
 	}
 	if a.pointsInTimeBefore != 0 && !a.restored {
-		note(true, s.expireMoments(ctx, a.pointsInTimeBefore))
+		note(true, s.expirePointsInTime(ctx, a.pointsInTimeBefore))
 	}
 	return more, errors.Join(errs...)
+}
+
+// noteBuckets updates the metrics and the size of rounds, and forgets the ledgers of histories that are gone. buckets
+// are sorted by id.
+func (s *Service) noteBuckets(buckets []bucket) {
+	bytes := uint64(s.metrics.count(buckets, s.OwnBytes))
+	if len(buckets) >= bucketsPerStep { // too many for PastBytes to add up at each call
+		s.past.Store(&bytes)
+	} else {
+		s.past.Store(nil)
+	}
+	maps.DeleteFunc(s.ledgers, func(id uint64, _ *ledger) bool {
+		_, exists := slices.BinarySearchFunc(buckets, id,
+			func(b bucket, id uint64) int { return cmp.Compare(b.id, id) })
+		return !exists
+	})
+	s.steps = min(len(buckets)/bucketsPerStep, maxSteps)
 }
 
 // PastBytes returns the OwnBytes of all histories. If there are many buckets, the value is cached from the last round.
@@ -216,19 +243,22 @@ func (s *Service) readAgenda(tx *table.Txn) agenda {
 	a := agenda{applied: tx.Index(), dayAgo: ends.index(state.Guarded)}
 	longest := max(s.cfg.Window, state.Guarded)
 	oldNs := s.clock.Now().Latest.Add(-state.Guarded).UnixNano()
-	a.old, a.restored = state.IndexAt(tx, oldNs), state.Paused(tx)
+	a.old = state.IndexAt(tx, oldNs)
+	a.restored = state.Paused(tx)
 	for row, h := range table.Histories.Scan(tx, nil, nil) {
 		window := state.Window(all, h)
 		b := bucket{BucketHistory: h, id: binary.BigEndian.Uint64(row), due: ends.index(window)}
 		if h.Objects > 0 {
 			b.next = state.NextRemoval(tx, b.id, h.SweptTo)
-			b.first = b.next
+			b.first = b.next // unless that removal is older than a day, or has left the window
 			if old := max(a.dayAgo, b.due); b.next != 0 && b.next <= old {
 				b.first = state.NextRemoval(tx, b.id, table.RemovalKey(b.id, old+1, 0))
 			}
 			info := state.BucketOf(tx, h)
-			b.path, b.quota = state.BucketPath(info), state.SpaceQuota(tx, info)
-			b.disposable = h.ExpiresNs != 0 && info.CreatedNs > oldNs && s.clock.Good()
+			b.path = state.BucketPath(info)
+			b.quota = state.SpaceQuota(tx, info)
+			isYoungFork := h.ExpiresNs != 0 && info.CreatedNs > oldNs
+			b.disposable = isYoungFork && s.clock.Good()
 		}
 		a.buckets = append(a.buckets, b)
 		longest = max(longest, window)

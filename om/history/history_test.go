@@ -29,7 +29,7 @@ type rig struct {
 	node    *raftnode.Node
 	reading truetime.Reading
 	wrong   bool
-	space   Room
+	space   Space
 	blocks  uint64
 	behind  atomic.Int64 // by how many nanoseconds the clock of the log is behind
 }
@@ -42,12 +42,12 @@ func newRig(t testing.TB) *rig { return newRigInThePast(t, 0) }
 
 // newRigInThePast is newRig with a log whose requests are dated earlier, until catchUp is called.
 func newRigInThePast(t testing.TB, ago time.Duration) *rig {
-	r := &rig{t: t, reading: truetime.Certain(time.Now()), space: Room{Metadata: math.MaxUint64}}
+	r := &rig{t: t, reading: truetime.Certain(time.Now()), space: Space{Metadata: math.MaxUint64}}
 	r.behind.Store(int64(ago))
 	r.node = nodetest.OpenWithClock(t, func() truetime.Reading {
 		return truetime.Certain(time.Now().Add(-time.Duration(r.behind.Load())))
 	})
-	r.Service = New(Config{Window: 24 * time.Hour}, zerolog.Nop(), r.node, r, r.room, prometheus.NewRegistry())
+	r.Service = New(Config{Window: 24 * time.Hour}, zerolog.Nop(), r.node, r, r.freeSpace, prometheus.NewRegistry())
 	r.change(&ompb.Request{Op: &ompb.Request_InitCluster{InitCluster: &ompb.InitCluster{ClusterId: "c", FeatureLevel: ompb.FeatureLevel}}})
 	r.change(&ompb.Request{Op: &ompb.Request_RegisterNode{RegisterNode: &ompb.RegisterNode{Node: &commonpb.Node{Id: "n", Address: "h:1"}}}})
 	r.change(&ompb.Request{Op: &ompb.Request_CreateContainer{CreateContainer: &ompb.CreateContainer{Replication: "ONE", Nodes: []string{"n"}}}})
@@ -58,19 +58,19 @@ func newRigInThePast(t testing.TB, ago time.Duration) *rig {
 	return r
 }
 
-// room counts all freed blocks as on their way, because no datanode deletes them here.
-func (r *rig) room() Room {
-	room := r.space
+// freeSpace counts all freed blocks as on their way, because no datanode deletes them here.
+func (r *rig) freeSpace() Space {
+	space := r.space
 	err := r.node.View(func(tx *table.Txn) error {
 		for _, block := range table.Deleted.Scan(tx, nil, nil) {
-			room.Coming += block.Length
+			space.Coming += block.Length
 		}
 		return tx.Err()
 	})
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	return room
+	return space
 }
 
 func (r *rig) catchUp() { r.behind.Store(0) }
@@ -376,7 +376,7 @@ func TestOriginalsSurviveFullDisks(t *testing.T) {
 	r.wantPast("after a day", 0, 0)
 }
 
-// Originals that are younger than a day go last, and only as far as writes need the room.
+// Originals that are younger than a day go last, and only as far as writes need the space.
 func TestYoungOriginalsGoLast(t *testing.T) {
 	r := newRig(t)
 	for i := range 10 {
@@ -438,11 +438,11 @@ func TestHistoryOfExpiredForksGivesWay(t *testing.T) {
 		return n
 	}
 	if n := kept(); n != 3 {
-		t.Fatalf("while there is room, the expired fork has %d past versions", n)
+		t.Fatalf("while there is space, the expired fork has %d past versions", n)
 	}
 	r.space.Metadata = 0
 	if n := kept(); n != 0 {
-		t.Errorf("without room, the expired fork has %d past versions", n)
+		t.Errorf("without space, the expired fork has %d past versions", n)
 	}
 	r.wantPast("the source", 1, 0)
 }
@@ -459,10 +459,10 @@ func TestWindowShrinksBeforeOMsDiskIsFull(t *testing.T) {
 	r.space.MetadataFull = true
 	r.work()
 	r.wantPast("on a full disk", 1, 3)
-	r.space = Room{Metadata: math.MaxUint64}
+	r.space = Space{Metadata: math.MaxUint64}
 	r.work()
 	r.churn("one", 1)
-	r.wantPast("with room again", 2, 3)
+	r.wantPast("with space again", 2, 3)
 }
 
 func TestSchedule(t *testing.T) {

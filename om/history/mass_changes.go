@@ -53,7 +53,8 @@ func (s *Service) MassChanges() []string {
 	return nil
 }
 
-// watch reads a page of the new removals of each bucket, and reports whether there are more.
+// watch looks for mass changes in a page of the new removals of each bucket, and reports whether there are more. It
+// also stores the routines that it learns, so that they outlast the removals and this leader.
 func (s *Service) watch(ctx context.Context, a agenda) (more bool, err error) {
 	all := map[uint64]*watched{}
 	found := []string{}
@@ -67,7 +68,8 @@ func (s *Service) watch(ctx context.Context, a agenda) (more bool, err error) {
 			}
 			w := cmp.Or(s.watched[b.id], newWatched())
 			w.read(tx, b, a.old, now)
-			all[b.id], more = w, more || w.More
+			all[b.id] = w
+			more = more || w.More
 			changes, learned := w.massChanges(tx, b, since)
 			found = append(found, changes...)
 			if w.unsaved && state.FeatureLevel(tx) >= state.RoutineLevel {
@@ -83,7 +85,8 @@ func (s *Service) watch(ctx context.Context, a agenda) (more bool, err error) {
 	s.massChanges.Store(&found)
 	for _, note := range notes {
 		if _, failed := s.node.Change(ctx, ompb.New(note)); failed != nil {
-			all[note.BucketId].unsaved, err = true, failed
+			all[note.BucketId].unsaved = true
+			err = failed
 		}
 	}
 	return more, err
@@ -96,13 +99,20 @@ func (s *Service) watches(b bucket) bool {
 	ignored := slices.ContainsFunc(s.cfg.Unwatched, func(name string) bool {
 		return b.path == name || b.path == "/s3v/"+name
 	})
-	return b.Objects >= leastMassChange/2 && b.ExpiresNs == 0 && !young && !ignored
+	if young || ignored {
+		return false
+	}
+	// A change of half the least size raises no alarm, but can become a routine.
+	isLargeEnough := b.Objects >= leastMassChange/2
+	isExpiringFork := b.ExpiresNs != 0
+	return isLargeEnough && !isExpiringFork
 }
 
-// read adds a page of new removals. Only versions that were written up to the raft index old can be settled.
+// read adds a page of new removals to the change sets, the series and the slow changes. Deletions that complete a
+// rename do not count. old is the raft index of a day ago; later versions are too young for the slow changes.
 func (w *watched) read(tx *table.Txn, b bucket, old uint64, now time.Time) {
 	count := func(r *ompb.Removal, index uint64, original *ompb.KeyInfo) {
-		delete(w.fresh, original.GetSerial())
+		delete(w.fresh, original.GetSerial()) // so that the loss of a renamed object counts only once
 		w.series.add(r, original.GetAddedIndex(), index)
 		if original.GetAddedIndex() <= old {
 			w.slow.add(r, original)
@@ -129,7 +139,7 @@ func (w *watched) read(tx *table.Txn, b bucket, old uint64, now time.Time) {
 		w.bytes = b.Bytes
 		w.unsaved = true
 	}
-	if !w.More {
+	if !w.More { // all removals are read, so a copy that is gone was overwritten without leaving one
 		for _, lost := range w.fresh.withoutCopy(tx, b.id, now) {
 			count(lost.removal, lost.index, lost.deleted)
 		}
@@ -143,6 +153,7 @@ func (w *watched) massChanges(tx *table.Txn, b bucket, since int64) (found []str
 	isMass := w.newJudge(tx, b)
 	shown := map[string]bool{} // by user
 	var alarming []*ompb.ChangeSet
+	// report describes the mass changes that no routine excuses. Each change set may become a routine for later ones.
 	report := func(changeSets []*ompb.ChangeSet, advice string) {
 		for _, a := range changeSets {
 			if !isMass(a) {
@@ -160,14 +171,19 @@ func (w *watched) massChanges(tx *table.Txn, b bucket, since int64) (found []str
 		}
 	}
 	// A whole series also counts temporary objects, which add up without a limit.
-	report(slices.DeleteFunc(state.ChangeSets(&w.ChangeSetList), func(a *ompb.ChangeSet) bool { return !a.IsBurst }), "")
+	bursts := slices.DeleteFunc(state.ChangeSets(&w.ChangeSetList), func(a *ompb.ChangeSet) bool { return !a.IsBurst })
+	report(bursts, "")
 	report(w.series.besides(alarming), " in several steps (undo that with --at and --by)")
 	w.series.forget(since)
-	for _, a := range w.slow.sums(since + int64(massChangeShown-state.Guarded)) {
-		if isMass(a) && a.LastNs >= since && !shown[a.User] && !known.excuse(a) {
+	dayAgo := since + int64(massChangeShown-state.Guarded) // since is massChangeShown ago
+	for _, a := range w.slow.sums(dayAgo) {
+		isAlarming := isMass(a) && !known.excuse(a)
+		isNews := a.LastNs >= since && !shown[a.User]
+		if isAlarming && isNews {
 			found = append(found, b.path+": "+a.Describe()+" within a day (undo that with --at and --by)")
 		}
-		a.FirstIndex, a.LastIndex = state.IndexAt(tx, a.FirstNs), tx.Index()
+		a.FirstIndex = state.IndexAt(tx, a.FirstNs)
+		a.LastIndex = tx.Index()
 		known = known.with(a, routineDelay)
 	}
 	return found, known[len(b.Routines):]
@@ -187,8 +203,10 @@ func (w *watched) newJudge(tx *table.Txn, b bucket) func(*ompb.ChangeSet) bool {
 			v = &verdict{}
 		}
 		w.verdicts[id] = v
+		// A verdict may have to count keys, so it is repeated only after the change set has grown by a tenth.
 		if !v.mass && a.Objects() > v.objects+v.objects/10 {
-			v.mass, v.objects = isMassChange(tx, b, a), a.Objects()
+			v.mass = isMassChange(tx, b, a)
+			v.objects = a.Objects()
 		}
 		return v.mass
 	}
@@ -197,7 +215,9 @@ func (w *watched) newJudge(tx *table.Txn, b bucket) func(*ompb.ChangeSet) bool {
 // isMassChange reports whether a change set has changed a third of the keys of a bucket. For lifecycle
 // rules, the threshold is nine tenths.
 func isMassChange(tx *table.Txn, b bucket, a *ompb.ChangeSet) bool {
-	most := 3*a.Objects() - a.Deleted // keys that may be left
+	// most is how many keys may be left. Before the change, the bucket also had the deleted ones. For example, the
+	// deletion of 100 keys is a mass change if at most 200 remain.
+	most := 3*a.Objects() - a.Deleted
 	if a.User == ompb.LifecycleActor {
 		most = a.Objects() / 9
 	}
@@ -205,7 +225,9 @@ func isMassChange(tx *table.Txn, b bucket, a *ompb.ChangeSet) bool {
 	if state.BucketUsage(tx, info).Objects <= most {
 		return true
 	}
-	// The usage includes noncurrent versions.
-	return info.Versioning != "" &&
-		(most > maxCounted || table.Keys.Iter(tx, table.U64(b.id)).Count(int(most)+1) <= int(most))
+	if info.Versioning == "" {
+		return false
+	}
+	// The usage includes noncurrent versions, so the current ones have to be counted.
+	return most > maxCounted || table.Keys.Iter(tx, table.U64(b.id)).Count(int(most)+1) <= int(most)
 }

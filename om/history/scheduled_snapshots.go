@@ -16,16 +16,20 @@ import (
 // expired snapshots.
 func (s *Service) schedule(ctx context.Context, b bucket) error {
 	var all []*ompb.SnapshotInfo
-	if err := s.node.View(func(tx *table.Txn) error { all = state.Snapshots(tx, b.id); return tx.Err() }); err != nil {
+	err := s.node.View(func(tx *table.Txn) error {
+		all = state.Snapshots(tx, b.id)
+		return tx.Err()
+	})
+	if err != nil {
 		return err
 	}
 	now := s.clock.Now().Date.UTC()
-	return errors.Join(
-		s.rotate(ctx, b, all, "hourly", now.Format("20060102-15"), int(b.Schedule.GetHourly())),
-		s.rotate(ctx, b, all, "daily", now.Format("20060102"), int(b.Schedule.GetDaily())),
-		s.deleteSnapshots(ctx, b, slices.DeleteFunc(all, func(n *ompb.SnapshotInfo) bool {
-			return n.ExpiresNs == 0 || n.ExpiresNs > s.clock.Now().Earliest.UnixNano()
-		})))
+	hourlyErr := s.rotate(ctx, b, all, "hourly", now.Format("20060102-15"), int(b.Schedule.GetHourly()))
+	dailyErr := s.rotate(ctx, b, all, "daily", now.Format("20060102"), int(b.Schedule.GetDaily()))
+	expired := slices.DeleteFunc(all, func(snapshot *ompb.SnapshotInfo) bool {
+		return snapshot.ExpiresNs == 0 || snapshot.ExpiresNs > s.clock.Now().Earliest.UnixNano()
+	})
+	return errors.Join(hourlyErr, dailyErr, s.deleteSnapshots(ctx, b, expired))
 }
 
 // rotate takes the snapshot of a kind for the period if it is missing, and deletes all but the newest keep.

@@ -23,12 +23,12 @@ func (s *series) add(r *ompb.Removal, added, index uint64) {
 	if a == nil || r.TimeNs-a.LastNs > int64(seriesPause) {
 		a = &ompb.ChangeSet{User: ompb.UserName(r.User), FirstIndex: index, FirstNs: r.TimeNs}
 		s.latest[r.User] = a
-	} else if added >= a.FirstIndex {
+	} else if added >= a.FirstIndex { // the object was written during the series, and may be a temporary one
 		return
 	}
 	a.LastIndex = max(a.LastIndex, index)
 	countRemoval(a, r)
-	if a.Objects() == leastMassChange/2 {
+	if a.Objects() == leastMassChange/2 { // from this size on, the series can become a routine
 		s.large = append(s.large, a)
 	}
 }
@@ -45,7 +45,8 @@ func (s *series) besides(changeSets []*ompb.ChangeSet) []*ompb.ChangeSet {
 	return slices.DeleteFunc(slices.Clone(s.large), func(whole *ompb.ChangeSet) bool {
 		return slices.ContainsFunc(changeSets, func(a *ompb.ChangeSet) bool {
 			overlaps := a.FirstIndex <= whole.LastIndex && whole.FirstIndex <= a.LastIndex
-			return a.User == whole.User && overlaps && a.Objects() > whole.Objects()/2
+			isPart := a.User == whole.User && overlaps
+			return isPart && a.Objects() > whole.Objects()/2
 		})
 	})
 }

@@ -38,7 +38,8 @@ func (s *Service) MeasureSharing(context.Context) (more bool, err error) {
 	err = s.node.View(func(tx *table.Txn) error {
 		old := state.IndexAt(tx, s.clock.Now().Latest.Add(-state.Guarded).UnixNano())
 		hasChanged := tx.Index() != m.index || old != m.old
-		if len(m.pending) == 0 && hasChanged && !time.Now().Before(m.again) {
+		isDue := hasChanged && !time.Now().Before(m.again)
+		if len(m.pending) == 0 && isDue {
 			m.begin(tx, old)
 		}
 		if len(m.pending) > 0 {
@@ -50,7 +51,7 @@ func (s *Service) MeasureSharing(context.Context) (more bool, err error) {
 		*m = sharing{}
 		return false, err
 	}
-	if len(m.pending) == 0 && m.shared != nil {
+	if len(m.pending) == 0 && m.shared != nil { // a measurement has just ended
 		result := m.shared
 		s.shared.Store(&result)
 		*m = sharing{index: m.index, old: m.old, again: time.Now().Add(time.Duration(m.examined) * restPerRow)}
@@ -94,10 +95,11 @@ func (s *Service) OwnBytes(bucket, total uint64) uint64 {
 // noteEvictable computes the result of Evictable.
 func (s *Service) noteEvictable(a agenda) {
 	var sum uint64
-	mayEvict := !a.room.WaitsForOthers() && s.clock.Good()
+	mayEvict := !a.space.WaitsForOthers() && s.clock.Good()
 	if last := s.shared.Load(); last != nil && mayEvict {
-		for _, b := range worthEvicting(a.buckets, &demand{}, a.room.Own()) {
+		for _, b := range worthEvicting(a.buckets, &demand{}, a.space.Own()) {
 			m := (*last)[b.id]
+			// Assume that all which the history has lost since the measurement was evictable.
 			dropped := m.total - min(m.total, b.Bytes)
 			sum += m.evictable - min(m.evictable, dropped)
 		}

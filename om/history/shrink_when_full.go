@@ -10,14 +10,14 @@ import (
 )
 
 const (
-	// rowBytes is what a past version needs on om's disk, with room for badger's compactions.
+	// rowBytes is what a past version needs on om's disk, with a margin for badger's compactions.
 	rowBytes = 1024
 	// shortageShown is how long the status warns after past versions were dropped early.
 	shortageShown = time.Hour
 )
 
-// Room is the free space of the cluster, in bytes.
-type Room struct {
+// Space is the free space of the cluster, in bytes.
+type Space struct {
 	// The space for objects on the datanodes, excluding replicas and parity. A Capacity of 0 means unknown.
 	diskspace.History
 	Free   uint64
@@ -29,16 +29,16 @@ type Room struct {
 }
 
 // IsShort reports whether space is so low that freed blocks should be deleted promptly.
-func (r Room) IsShort() bool { return r.Free < r.Short() }
+func (r Space) IsShort() bool { return r.Free < r.Short() }
 
 // expected returns the space that eviction counts as free.
-func (r Room) expected() uint64 { return r.Free + r.Coming + r.Taken }
+func (r Space) expected() uint64 { return r.Free + r.Coming + r.Taken }
 
 // WaitsForOthers reports whether other programs have taken so much that eviction may not keep uploads going.
-func (r Room) WaitsForOthers() bool { return r.Taken > 0 && r.Taken >= r.KeptFreeOfOriginals() }
+func (r Space) WaitsForOthers() bool { return r.Taken > 0 && r.Taken >= r.KeptFreeOfOriginals() }
 
 // endsSoon reports whether the free space lasts only for seconds.
-func (r Room) endsSoon() bool { return r.Capacity > 0 && r.Free <= r.Written }
+func (r Space) endsSoon() bool { return r.Capacity > 0 && r.Free <= r.Written }
 
 // shrink evicts past versions if space is short or a budget is exceeded, and reports whether more work may remain.
 func (s *Service) shrink(ctx context.Context, a agenda) (more bool, err error) {
@@ -47,13 +47,13 @@ func (s *Service) shrink(ctx context.Context, a agenda) (more bool, err error) {
 		objects += b.Objects
 		bytes += b.Bytes
 	}
-	room := a.room
+	space := a.space
 	s.noteEvictable(a)
-	if excess := room.Excess(bytes, room.expected()); excess > 0 && room.Capacity > 0 {
-		return s.makeRoom(ctx, a, &demand{where: "the datanodes", left: excess}, room.Own())
+	if excess := space.Excess(bytes, space.expected()); excess > 0 && space.Capacity > 0 {
+		return s.evictForSpace(ctx, a, &demand{where: "the datanodes", left: excess}, space.Own())
 	}
-	if fit := room.Metadata / rowBytes; objects > fit {
-		return s.makeRoom(ctx, a, &demand{where: "the metadata disk", rows: true, left: objects - fit}, fit)
+	if fit := space.Metadata / rowBytes; objects > fit {
+		return s.evictForSpace(ctx, a, &demand{where: "the metadata disk", rows: true, left: objects - fit}, fit)
 	}
 	s.held.Store(nil)
 	return s.keepBudgets(ctx, a, bytes)
@@ -69,39 +69,52 @@ func worthEvicting(buckets []bucket, d *demand, capacity uint64) []bucket {
 	size := func(b bucket) uint64 { return d.measure(b.Objects, b.Bytes) }
 	buckets = slices.Clone(buckets)
 	slices.SortStableFunc(buckets, func(a, b bucket) int { return cmp.Compare(size(b), size(a)) })
-	for spared := uint64(0); len(buckets) > 0; buckets = buckets[:len(buckets)-1] {
-		if spared += size(buckets[len(buckets)-1]); spared > diskspace.Negligible(capacity) {
+	// The smallest histories are spared as long as they are negligible in total.
+	var spared uint64
+	for len(buckets) > 0 {
+		last := len(buckets) - 1
+		spared += size(buckets[last])
+		if spared > diskspace.Negligible(capacity) {
 			break
 		}
+		buckets = buckets[:last]
 	}
 	return buckets
 }
 
-// makeRoom evicts past versions in three stages. First come unprotected versions, starting with the
+// evictForSpace evicts past versions in three stages. First come unprotected versions, starting with the
 // bucket that has the most. Next come the versions that undos have replaced, which are what fills the
 // disks after an attack. Originals younger than a day come last.
-func (s *Service) makeRoom(ctx context.Context, a agenda, d *demand, capacity uint64) (more bool, err error) {
+func (s *Service) evictForSpace(ctx context.Context, a agenda, d *demand, capacity uint64) (more bool, err error) {
 	buckets := worthEvicting(a.buckets, d, capacity)
 	order := buckets
 	if !d.rows {
-		order, err = s.byUnprotected(buckets)
+		if order, err = s.byUnprotected(buckets); err != nil {
+			return false, err
+		}
 	}
-	for i := 0; i < len(order) && !more && err == nil; i++ {
-		more, err = s.giveWay(ctx, a, order[i], d)
+	for _, b := range order {
+		if more, err = s.evictUnprotected(ctx, a, b, d); more || err != nil {
+			return more, err
+		}
 	}
-	for i := 0; i < len(order) && !more && err == nil && s.clock.Good(); i++ {
-		more, err = s.thin(ctx, a, order[i], pass{undone: true}, d)
+	for _, b := range order {
+		if !s.clock.Good() {
+			break
+		}
+		if more, err = s.thin(ctx, a, b, pass{undone: true}, d); more || err != nil {
+			return more, err
+		}
 	}
-	if !more && err == nil {
-		more, err = s.dropYoung(ctx, a, buckets, d)
-	}
-	if more || err != nil {
+	if more, err = s.dropYoung(ctx, a, buckets, d); more || err != nil {
 		return more, err
 	}
-	if !d.rows && a.room.Free+a.room.Coming+d.freed == 0 { // whatever the last measurement says
+	// Nothing else may be evicted, although the demand is not met.
+	staysFull := a.space.Free+a.space.Coming+d.freed == 0
+	if !d.rows && staysFull { // the last measurement may still promise evictable space
 		s.evictable.Store(0)
 	}
-	if !d.rows && a.room.expected() >= a.room.KeptFree() { // the demand was only a precaution
+	if !d.rows && a.space.expected() >= a.space.KeptFree() { // the demand was only a precaution, so Held names nothing
 		buckets = nil
 	}
 	s.noteHeld(buckets)
@@ -113,21 +126,25 @@ func (s *Service) makeRoom(ctx context.Context, a agenda, d *demand, capacity ui
 // stops as soon as writes can continue, however slowly. Only a bucket that has proved to be a cache
 // gives up its originals to spare the writers a wait.
 func (s *Service) dropYoung(ctx context.Context, a agenda, buckets []bucket, d *demand) (stop bool, err error) {
-	wanted := a.room.KeptFreeOfOriginals()
-	switch lacking := wanted - min(wanted, a.room.expected()+d.freed); {
-	case d.rows:
-	case lacking == 0 && a.room.Free == 0:
+	wanted := a.space.KeptFreeOfOriginals()
+	lacking := wanted - min(wanted, a.space.expected()+d.freed)
+	switch {
+	case d.rows: // on om's disk, the whole demand stands
+	case lacking == 0 && a.space.Free == 0: // enough space is on its way, but writers wait for it: only caches yield
 		buckets = slices.DeleteFunc(slices.Clone(buckets), func(b bucket) bool {
-			return s.ledgerOf(b).evicted < a.room.TurnoverOfCache()
+			return s.ledgerOf(b).evicted < a.space.TurnoverOfCache()
 		})
 	default:
 		d.left = min(d.left, lacking)
 	}
-	if d.left == 0 || a.old == 0 || !s.clock.Good() {
+	if d.left == 0 {
+		return false, nil
+	}
+	if a.old == 0 || !s.clock.Good() { // young originals cannot be told from old ones
 		return false, nil
 	}
 	for _, b := range buckets {
-		for _, life := range []time.Duration{time.Minute, time.Hour, 0} {
+		for _, life := range []time.Duration{time.Minute, time.Hour, 0} { // 0: any lifetime
 			if stop, err = s.thin(ctx, a, b, pass{maxLife: life, undone: true, young: true}, d); stop || err != nil {
 				return stop, err
 			}
@@ -136,15 +153,19 @@ func (s *Service) dropYoung(ctx context.Context, a agenda, buckets []bucket, d *
 	return false, nil
 }
 
+// noteHeld computes the result of Held.
 func (s *Service) noteHeld(buckets []bucket) {
-	var held, forks []string // the histories of forks are mostly bytes that their sources still need
+	var held, forks []string // forks come last: their histories are mostly bytes that their sources still need
 	for _, b := range buckets {
+		if b.next == 0 { // the bucket has no past version that could expire
+			continue
+		}
 		if b.Deleted != nil {
 			b.path += " --deleted"
 		}
-		if b.next != 0 && b.ForkedFrom != "" {
+		if b.ForkedFrom != "" {
 			forks = append(forks, b.path)
-		} else if b.next != 0 {
+		} else {
 			held = append(held, b.path)
 		}
 	}
@@ -176,7 +197,7 @@ func (s *Service) noteShortage(where string) {
 }
 
 // Shortage returns where space was so short in the last hour that the undo windows had to shrink: "the
-// datanodes", "om's disk" or "".
+// datanodes", "the metadata disk" or "".
 func (s *Service) Shortage() string {
 	if last := s.shortage.Load(); last != nil && time.Since(last.at) < shortageShown {
 		return last.where

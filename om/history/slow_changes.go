@@ -33,7 +33,7 @@ func (s slowChanges) add(r *ompb.Removal, version *ompb.KeyInfo) {
 
 func countRemoval(a *ompb.ChangeSet, r *ompb.Removal) {
 	a.LastNs = r.TimeNs
-	a.Bytes = a.Bytes + r.Size
+	a.Bytes += r.Size
 	if r.Overwritten {
 		a.Overwritten++
 	} else {
@@ -48,9 +48,11 @@ func (s slowChanges) sums(since int64) []*ompb.ChangeSet {
 	for id, a := range s {
 		sum := cmp.Or(users[id.user], &ompb.ChangeSet{User: id.user, FirstNs: a.FirstNs})
 		sum.FirstNs = min(sum.FirstNs, a.FirstNs)
-		sum.Deleted = sum.Deleted + a.Deleted
-		sum.Overwritten = sum.Overwritten + a.Overwritten
-		users[id.user], sum.LastNs, sum.Bytes = sum, max(sum.LastNs, a.LastNs), sum.Bytes+a.Bytes
+		sum.Deleted += a.Deleted
+		sum.Overwritten += a.Overwritten
+		users[id.user] = sum
+		sum.LastNs = max(sum.LastNs, a.LastNs)
+		sum.Bytes += a.Bytes
 	}
 	return slices.SortedFunc(maps.Values(users), func(a, b *ompb.ChangeSet) int { return cmp.Compare(a.User, b.User) })
 }

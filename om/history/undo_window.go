@@ -36,7 +36,7 @@ func (e windowEnds) index(window time.Duration) uint64 {
 	return e.known[window]
 }
 
-// moments returns the time before which the rows of table.PointsInTime can be dropped, or 0 if none are due yet.
+// pointsInTime returns the time before which the rows of table.PointsInTime can be dropped, or 0 if none are due yet.
 func (e windowEnds) pointsInTime(longest time.Duration) int64 {
 	if before := e.now.Add(-longest - pointsInTimeKept); e.good && state.HasPointInTimeBefore(e.tx, before.UnixNano()) {
 		return before.Add(pointsInTimeKept / 2).UnixNano()
@@ -61,15 +61,15 @@ func (s *Service) expire(ctx context.Context, reason string, r *ompb.ExpireHisto
 // settingsPage is the number of changes of settings that one request drops.
 const settingsPage = 10_000
 
-// expireMoments drops a page of the setting changes that are older than before. Once it reaches their
+// expirePointsInTime drops a page of the setting changes that are older than before. Once it reaches their
 // last page, it also drops a page of the old rows of table.PointsInTime.
-func (s *Service) expireMoments(ctx context.Context, before int64) error {
+func (s *Service) expirePointsInTime(ctx context.Context, before int64) error {
 	op := &ompb.ExpireMoments{BeforeNs: before}
 	err := s.node.View(func(tx *table.Txn) error {
 		last := state.IndexAt(tx, before)
 		for row, change := range table.SettingChanges.Scan(tx, nil, nil) {
 			if len(op.SettingChanges) == settingsPage {
-				op.BeforeNs = 0 // the moments stay, so the next round continues
+				op.BeforeNs = 0 // the points in time stay, so the next round continues
 				break
 			}
 			if change.By.Index() <= last {

@@ -46,6 +46,8 @@ type ledger struct {
 	evicted uint64 // the bytes that evictions have freed
 }
 
+// ledgerOf returns the progress of eviction in a bucket. It starts over when the snapshots or forks change, because
+// versions that were skipped for their sake may have become evictable.
 func (s *Service) ledgerOf(b bucket) *ledger {
 	var pins uint64
 	for _, index := range b.Pins {
@@ -57,15 +59,16 @@ func (s *Service) ledgerOf(b bucket) *ledger {
 	return s.ledgers[b.id]
 }
 
-// giveWay evicts past versions other than originals, starting with the short-lived ones. It keeps the
+// evictUnprotected evicts past versions other than originals, starting with the short-lived ones. It keeps the
 // versions needed to reverse an administrator's undo. As in thin and drop, stop is true after a full page
 // or once the demand is met, and false if nothing is left to evict.
-func (s *Service) giveWay(ctx context.Context, a agenda, b bucket, d *demand) (stop bool, err error) {
+func (s *Service) evictUnprotected(ctx context.Context, a agenda, b bucket, d *demand) (stop bool, err error) {
 	for _, life := range []time.Duration{time.Minute, time.Hour} {
 		if stop, err = s.thin(ctx, a, b, pass{maxLife: life}, d); stop || err != nil {
 			return stop, err
 		}
 	}
+	// What was removed more than a day ago, or has left the window, goes before the recent, long-lived versions.
 	if old := max(a.dayAgo, b.due); b.next != 0 && b.next <= old {
 		if _, stop, err = s.drop(ctx, b, &ompb.ExpireHistory{ToIndex: old}, d); stop || err != nil {
 			return stop, err
@@ -79,14 +82,17 @@ func (s *Service) giveWay(ctx context.Context, a agenda, b bucket, d *demand) (s
 
 // thin evicts the next page of the past versions that a pass selects.
 func (s *Service) thin(ctx context.Context, a agenda, b bucket, p pass, d *demand) (stop bool, err error) {
-	if b.first == 0 {
+	if b.first == 0 { // nothing was removed in the last day
 		return false, nil
 	}
 	resume := s.ledgerOf(b).resume
+	firstRemoval := table.RemovalKey(b.id, b.first, 0)
 	op := &ompb.ExpireHistory{
-		From:    []byte(max(string(resume[p]), string(table.RemovalKey(b.id, b.first, 0)))),
-		ToIndex: a.applied, WrittenFrom: max(b.first, a.old+1), MaxLifeNs: int64(p.maxLife),
-		KeepUndone: !p.undone,
+		From:        []byte(max(string(resume[p]), string(firstRemoval))),
+		ToIndex:     a.applied,
+		WrittenFrom: max(b.first, a.old+1), // spares the originals, and all that may be older than a day
+		MaxLifeNs:   int64(p.maxLife),
+		KeepUndone:  !p.undone,
 	}
 	if b.disposable { // the fork's objects are recent copies, although they have the source's dates
 		op.WrittenFrom = 1
@@ -94,16 +100,22 @@ func (s *Service) thin(ctx context.Context, a agenda, b bucket, p pass, d *deman
 		op.WrittenFrom = a.old + 1
 	}
 	var next uint64
-	err = s.node.View(func(tx *table.Txn) error { next = state.NextRemoval(tx, b.id, op.From); return tx.Err() })
-	if err != nil || next == 0 || next > a.applied {
+	err = s.node.View(func(tx *table.Txn) error {
+		next = state.NextRemoval(tx, b.id, op.From)
+		return tx.Err()
+	})
+	if err != nil {
 		return false, err
+	}
+	if next == 0 || next > a.applied { // nothing to examine, so no raft entry is needed
+		return false, nil
 	}
 	dropped, stop, err := s.drop(ctx, b, op, d)
 	if err != nil {
 		return false, err
 	}
 	resume[p] = dropped.Next
-	if len(dropped.Next) == 0 {
+	if len(dropped.Next) == 0 { // the pass has seen all removals so far
 		resume[p] = table.RemovalKey(b.id, a.applied+1, 0)
 	}
 	return stop, nil
@@ -118,7 +130,9 @@ func (s *Service) drop(ctx context.Context, b bucket, op *ompb.ExpireHistory,
 	} else {
 		op.MaxBytes = d.left
 	}
-	if d.where == "" {
+	// A budget counts the sizes of versions. In a shortage, only freed blocks help, and shared blocks are not freed.
+	isShortage := d.where != ""
+	if !isShortage {
 		dropped, err = s.expire(ctx, "budget", op)
 		d.left -= min(d.left, dropped.GetBytes())
 	} else {
@@ -127,8 +141,10 @@ func (s *Service) drop(ctx context.Context, b bucket, op *ompb.ExpireHistory,
 	}
 	d.freed += dropped.GetFreedBytes()
 	s.ledgerOf(b).evicted += dropped.GetFreedBytes()
-	if d.where != "" && dropped.GetObjects() > 0 && op.ToIndex > b.due {
+	evictedEarly := dropped.GetObjects() > 0 && op.ToIndex > b.due
+	if isShortage && evictedEarly {
 		s.noteShortage(d.where)
 	}
-	return dropped, d.left == 0 || len(dropped.GetNext()) > 0, err
+	stop = d.left == 0 || len(dropped.GetNext()) > 0
+	return dropped, stop, err
 }

@@ -1,0 +1,88 @@
+package om
+
+import (
+	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/om/history"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// newHistory returns the service for undo windows, snapshots and forks. The state must be open.
+func (s *Server) newHistory() *history.Service {
+	if err := s.foreignUse.Load(s.foreignUseFile()); err != nil {
+		s.log.Warn().Err(err).Msg("all files of other programs count as new, so eviction may wait for 15 minutes")
+	}
+	return history.New(s.cfg.History, s.log, s.node, &s.member.Clocks, s.freeSpace, s.metrics.registry)
+}
+
+// freeSpace returns the space on om's disk, and on the datanodes that can get new blocks.
+func (s *Server) freeSpace() (r history.Space) {
+	r.Metadata, r.MetadataFull = s.space.spare(s.takenOfMetadataDisk())
+	t := s.currentTerm()
+	if t == nil {
+		return r
+	}
+	r.Coming = t.blocks.Coming() // before the free space, so that a block that is deleted now is not missing in both
+	var nodes []fleet.Status
+	for _, info := range t.nodes.All() {
+		n := s.view.Status(info.Node.Id)
+		switch {
+		case n.Health == fleet.Dead || info.State() != ompb.InService:
+			continue
+		case n.Seen.IsZero():
+			// The space stays unknown until this datanode has reported, because the others may be the full ones.
+			return r
+		default:
+			nodes = append(nodes, n)
+		}
+	}
+	usable := t.blocks.Usable(nodes, nil)
+	r.Capacity = usable.Capacity
+	r.Free = usable.Free
+	r.Margin = usable.Margin
+	undisturbed, foreign := s.withoutForeignUse(nodes)
+	r.Foreign = uint64(foreign * float64(usable.Capacity))
+	freeIfUndisturbed := t.blocks.Usable(undisturbed, nil).Free
+	r.Taken = max(freeIfUndisturbed, r.Free) - r.Free
+	// The disks do not say who has written, so what other programs have taken is subtracted.
+	writtenByAll := t.blocks.Written(usable.Usable)
+	r.Written = max(writtenByAll, r.Taken) - r.Taken
+	return r
+}
+
+// expectedSpace returns the bytes that a writer on full disks may be about to get. arrival is the raft index at which
+// the writer began to wait. With 0, only what has been freed counts.
+func (s *Server) expectedSpace(t *leaderState, arrival uint64) uint64 {
+	if t.lastCheck.Load().GetDeletionsStopped() {
+		return 0
+	}
+	isExamined := s.history.HasExamined(arrival) // first, so that the figures include what that round has evicted
+	switch r := s.freeSpace(); {
+	case !r.IsShort(): // without a shortage, freed blocks stay for minutes, which is too long to wait
+		return 0
+	case r.Free == 0 && !isExamined: // the next eviction of history could free any amount
+		return r.Capacity
+	default:
+		return r.Coming
+	}
+}
+
+// withReclaimable adds the freed blocks and the history that may be evicted to the free space of the nodes. Where these
+// blocks are is not known, so each node gets a part in proportion to the blocks that it has.
+func (s *Server) withReclaimable(t *leaderState, nodes []fleet.Status) []fleet.Status {
+	reclaimable := t.blocks.Coming() + s.history.Evictable()
+	if reclaimable == 0 || t.lastCheck.Load().GetDeletionsStopped() {
+		return nodes
+	}
+	use, err := s.measureUse(t)
+	stored := use.Datanodes
+	isEmpty := stored.Blocks == 0 || stored.Live == 0
+	if err != nil || isEmpty {
+		return nodes
+	}
+	reclaimableShare := min(float64(reclaimable)/float64(stored.Blocks), 1)
+	liveShare := float64(stored.Live) / float64(stored.Live+stored.Dead)
+	for i, n := range nodes {
+		nodes[i].Remaining += uint64(reclaimableShare * liveShare * float64(n.Used))
+	}
+	return nodes
+}
