@@ -19,8 +19,9 @@ func (l *Ledger) Note(before, after string, bySuspect bool) {
 		l.earlier = append(l.earlier, before)
 	}
 	l.inSeries = bySuspect
+	// A change back to an earlier value reverts the series that began with that value, and all later ones.
 	first := 0
-	if bySuspect { // with a still older value, a suspect would revert the work of somebody else
+	if bySuspect { // a suspect reverts only the last series: an older value would discard somebody else's work
 		first = len(l.earlier) - 1
 	}
 	if i := slices.Index(l.earlier[first:], after); i >= 0 {

@@ -27,8 +27,9 @@ func Valid(name string) bool {
 		return false
 	}
 	for label := range strings.SplitSeq(name, ".") {
-		if label == "" || strings.Trim(label, "-") != label ||
-			strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-") != "" {
+		validEnds := label != "" && strings.Trim(label, "-") == label
+		validCharacters := strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-") == ""
+		if !validEnds || !validCharacters {
 			return false
 		}
 	}

@@ -51,11 +51,16 @@ func matches(r *Rule, v *Version) bool {
 	if !strings.HasPrefix(v.Key, r.Prefix) {
 		return false
 	}
-	if (r.LargerThan != nil && v.Size <= *r.LargerThan) || (r.SmallerThan != nil && v.Size >= *r.SmallerThan) {
+	tooSmall := r.LargerThan != nil && v.Size <= *r.LargerThan
+	tooLarge := r.SmallerThan != nil && v.Size >= *r.SmallerThan
+	if tooSmall || tooLarge {
 		return false
 	}
+	if v.TagsUnknown {
+		return true
+	}
 	for k, want := range r.Tags {
-		if has, ok := v.Tags[k]; !v.TagsUnknown && (!ok || has != want) {
+		if has, ok := v.Tags[k]; !ok || has != want {
 			return false
 		}
 	}
@@ -107,7 +112,8 @@ const realDay = 24 * time.Hour
 // After returns the time this many days after t, rounded up to midnight UTC.
 func (c Calendar) After(t time.Time, days uint32) time.Time {
 	if c.Day != 0 && c.Day != realDay {
-		return t.Add(time.Duration(min(int64(days), int64(math.MaxInt64/c.Day))) * c.Day)
+		mostDays := int64(math.MaxInt64 / c.Day) // more would overflow a Duration
+		return t.Add(time.Duration(min(int64(days), mostDays)) * c.Day)
 	}
 	due := t.UTC().AddDate(0, 0, int(days))
 	midnight := due.Truncate(realDay)
@@ -124,8 +130,12 @@ func Judge(c *Config, v *Version, cal Calendar) Verdict {
 		if !r.Enabled || !matches(r, v) {
 			continue
 		}
-		if d := judge(r, v, cal); d.Action != Keep && (first.Action == Keep || d.Due.Before(first.Due)) {
-			first = d
+		verdict := judge(r, v, cal)
+		if verdict.Action == Keep {
+			continue
+		}
+		if first.Action == Keep || verdict.Due.Before(first.Due) {
+			first = verdict
 		}
 	}
 	return first
@@ -176,8 +186,7 @@ func marker(r *Rule, v *Version, cal Calendar) Verdict {
 // affect. some is false if no rule affects versions.
 func VersionPrefix(c *Config) (prefix string, some bool) {
 	for _, r := range c.Rules {
-		if !r.Enabled ||
-			(r.ExpireDays == 0 && r.ExpireDateNs == 0 && r.ExpireDeleteMarker == nil && !expiresNoncurrent(r)) {
+		if !r.Enabled || !affectsVersions(r) {
 			continue
 		}
 		if !some {
@@ -188,13 +197,22 @@ func VersionPrefix(c *Config) (prefix string, some bool) {
 			prefix = prefix[:len(prefix)-1]
 		}
 	}
-	return strings.ToValidUTF8(prefix, ""), some
+	return strings.ToValidUTF8(prefix, ""), some // the prefix may end within a character
+}
+
+// affectsVersions reports whether a rule does more than abort uploads.
+func affectsVersions(r *Rule) bool {
+	if r.ExpireDays != 0 || r.ExpireDateNs != 0 {
+		return true
+	}
+	return r.ExpireDeleteMarker != nil || expiresNoncurrent(r)
 }
 
 // AsksTags reports whether the verdict may depend on the tags of v.
 func AsksTags(c *Config, v *Version) bool {
 	return slices.ContainsFunc(c.Rules, func(r *Rule) bool {
-		return r.Enabled && len(r.Tags) > 0 && strings.HasPrefix(v.Key, r.Prefix)
+		filtersByTags := r.Enabled && len(r.Tags) > 0
+		return filtersByTags && strings.HasPrefix(v.Key, r.Prefix)
 	})
 }
 
@@ -202,7 +220,8 @@ func AsksTags(c *Config, v *Version) bool {
 // The zero time means never.
 func AbortDue(c *Config, key string, begun time.Time, cal Calendar) (due time.Time, rule string) {
 	for _, r := range c.Rules {
-		if !r.Enabled || r.AbortUploadDays == 0 || !strings.HasPrefix(key, r.Prefix) {
+		abortsUploads := r.Enabled && r.AbortUploadDays > 0
+		if !abortsUploads || !strings.HasPrefix(key, r.Prefix) {
 			continue
 		}
 		if d := cal.After(begun, r.AbortUploadDays); due.IsZero() || d.Before(due) {

@@ -45,10 +45,15 @@ func Decode(content []byte) (*Config, error) {
 // part, or in ARNs of MinIO, such as arn:minio:sqs::ID:webhook, the fifth.
 func Target(arn string) string {
 	parts := strings.Split(arn, ":")
-	if len(parts) < 6 || parts[0] != "arn" || parts[1] == "" || parts[2] == "" {
+	if len(parts) < 6 || parts[0] != "arn" { // arn:partition:service:region:account:resource
 		return ""
 	}
-	if parts[1] == "minio" {
+	partition := parts[1]
+	service := parts[2]
+	if partition == "" || service == "" {
+		return ""
+	}
+	if partition == "minio" {
 		return parts[4]
 	}
 	return parts[len(parts)-1]
@@ -77,10 +82,13 @@ func covers(pattern, event string) bool {
 // ARNs of MinIO overlap only if they are the same: its users send one event to several targets.
 func Overlap(a, b *Rule) bool {
 	if ofMinIO(a.Arn) && ofMinIO(b.Arn) {
-		return a.Arn == b.Arn && a.Prefix == b.Prefix && a.Suffix == b.Suffix && slices.Equal(a.Events, b.Events)
+		sameKeys := a.Prefix == b.Prefix && a.Suffix == b.Suffix
+		sameFilter := sameKeys && slices.Equal(a.Events, b.Events)
+		return sameFilter && a.Arn == b.Arn
 	}
-	if (!strings.HasPrefix(a.Prefix, b.Prefix) && !strings.HasPrefix(b.Prefix, a.Prefix)) ||
-		(!strings.HasSuffix(a.Suffix, b.Suffix) && !strings.HasSuffix(b.Suffix, a.Suffix)) {
+	prefixesOverlap := strings.HasPrefix(a.Prefix, b.Prefix) || strings.HasPrefix(b.Prefix, a.Prefix)
+	suffixesOverlap := strings.HasSuffix(a.Suffix, b.Suffix) || strings.HasSuffix(b.Suffix, a.Suffix)
+	if !prefixesOverlap || !suffixesOverlap {
 		return false
 	}
 	for _, x := range a.Events {
@@ -106,10 +114,13 @@ func Known(event, arn string) bool {
 		names = slices.Concat(names, minioEvents[kind])
 		ok = true
 	}
-	if !ok || grouped != (len(names) > 0) {
+	if !ok {
 		return false
 	}
-	return !grouped || rest == "*" || slices.Contains(names, rest)
+	if len(names) == 0 { // such as s3:LifecycleTransition, unlike s3:ObjectCreated:Put
+		return !grouped
+	}
+	return rest == "*" || slices.Contains(names, rest)
 }
 
 // events lists all S3 events, by group. Configurations may contain events that never occur in

@@ -61,7 +61,9 @@ func CheckAlgorithm(name, typ string) error {
 	switch {
 	case !ok:
 		return ozerr.New(ozerr.InvalidRequest, "unknown checksum algorithm %q", name)
-	case typ == "", typ == FullObject && a.poly != 0, typ == Composite && a.hash != nil:
+	case typ == "",
+		typ == FullObject && a.poly != 0,
+		typ == Composite && a.hash != nil:
 		return nil
 	}
 	return ozerr.New(ozerr.InvalidRequest, "checksum algorithm %s does not support type %q", name, typ)
@@ -156,11 +158,10 @@ func combine(name, typ string, parts []*ompb.PartInfo) (*ompb.Checksum, error) {
 		values = append(values, v)
 	}
 	if typ == FullObject {
-		return &ompb.Checksum{
-				Algorithm: name, Type: typ, Value: base64.StdEncoding.EncodeToString(a.concat(values, parts)),
-			},
-			nil
+		crc := base64.StdEncoding.EncodeToString(a.concat(values, parts))
+		return &ompb.Checksum{Algorithm: name, Type: typ, Value: crc}, nil
 	}
+	// A composite checksum is the hash of the parts' checksums, followed by the number of parts.
 	h := a.hash()
 	for _, v := range values {
 		h.Write(v)

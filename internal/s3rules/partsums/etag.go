@@ -14,14 +14,14 @@ import (
 // the parts' binary MD5s, and of their number.
 func ExtendETag(a *ompb.Appends, parts ...*ompb.Part) (string, error) {
 	h := md5.New()
-	if len(a.EtagHash) > 0 {
+	if len(a.EtagHash) > 0 { // the state of the MD5 after the earlier parts, which therefore need not be read
 		if err := h.(encoding.BinaryUnmarshaler).UnmarshalBinary(a.EtagHash); err != nil {
 			return "", ozerr.Wrap(ozerr.Internal, err, "continue the ETag")
 		}
 	}
 	for _, p := range parts {
 		h.Write(rawETag(p.Etag))
-		a.Parts = a.Parts + 1
+		a.Parts++
 		a.Last = p.Number
 	}
 	var err error

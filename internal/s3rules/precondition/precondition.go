@@ -20,20 +20,24 @@ func Check(cond *ompb.Condition, cur *ompb.KeyInfo) error {
 		return ozerr.New(ozerr.PreconditionFailed, "precondition %s failed", what)
 	}
 	if cur == nil {
-		if len(cond.IfMatch) > 0 || cond.IfGeneration != 0 || cond.IfSize != nil || cond.IfModifiedNs != 0 {
+		asksIdentity := len(cond.IfMatch) > 0 || cond.IfGeneration != 0
+		asksProperty := cond.IfSize != nil || cond.IfModifiedNs != 0
+		if asksIdentity || asksProperty {
 			return ozerr.New(ozerr.KeyNotFound, "the request has a precondition, but the key does not exist")
 		}
 		return nil
 	}
 	modified := seconds(cur.ModifiedNs)
+	checksUnmodified := cond.IfUnmodifiedSinceNs != 0 && len(cond.IfMatch) == 0
+	checksModified := cond.IfModifiedSinceNs != 0 && len(cond.IfNoneMatch) == 0
 	switch {
 	case len(cond.IfMatch) > 0 && !matches(cond.IfMatch, cur.Etag):
 		return failed("If-Match")
-	case len(cond.IfMatch) == 0 && cond.IfUnmodifiedSinceNs != 0 && modified > seconds(cond.IfUnmodifiedSinceNs):
+	case checksUnmodified && modified > seconds(cond.IfUnmodifiedSinceNs):
 		return failed("If-Unmodified-Since")
 	case matches(cond.IfNoneMatch, cur.Etag):
 		return failed("If-None-Match")
-	case len(cond.IfNoneMatch) == 0 && cond.IfModifiedSinceNs != 0 && modified <= seconds(cond.IfModifiedSinceNs):
+	case checksModified && modified <= seconds(cond.IfModifiedSinceNs):
 		return failed("If-Modified-Since")
 	case cond.IfGeneration != 0 && cond.IfGeneration != cur.Generation:
 		return failed("generation")

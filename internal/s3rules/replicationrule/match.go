@@ -11,7 +11,10 @@ import (
 // With anyTags, tag filters are ignored, because deletions have no tags.
 func Match(target *ompb.ReplicationTarget, key string, tags map[string]string, anyTags bool) *ompb.ReplicationRule {
 	for _, r := range target.GetRules() {
-		if !r.Disabled && strings.HasPrefix(key, r.Prefix) && (anyTags || hasAll(tags, r.Tags)) {
+		if r.Disabled || !strings.HasPrefix(key, r.Prefix) {
+			continue
+		}
+		if anyTags || hasAll(tags, r.Tags) {
 			return r
 		}
 	}

@@ -26,7 +26,10 @@ const nilUUID = "00000000-0000-0000-0000-000000000000"
 // Ambiguous reports whether another store could take id for a different id. MinIO ignores surrounding white space and
 // the case of a UUID, so replicating a version with such an id would replace or delete another version there.
 func Ambiguous(id string) bool {
+	if id == nilUUID || id != strings.TrimSpace(id) {
+		return true
+	}
 	lower := strings.ToLower(id)
 	isUUID := Other(lower) != lower
-	return id == nilUUID || id != strings.TrimSpace(id) || (isUUID && id != lower)
+	return isUUID && id != lower
 }
