@@ -23,7 +23,10 @@ func FindAccessKey(tx *table.Txn, id string, alsoInactive bool) AccessKey {
 		return AccessKey{User: id, Sealed: u.SealedSecret, Version: version}
 	}
 	d, k := iamAccessKey(tx, id)
-	if k == nil || (k.Inactive && !alsoInactive) {
+	if k == nil {
+		return AccessKey{}
+	}
+	if k.Inactive && !alsoInactive {
 		return AccessKey{}
 	}
 	return AccessKey{User: strings.TrimPrefix(d.Name, userDocument), Sealed: k.SealedSecret, Version: d.Version}

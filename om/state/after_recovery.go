@@ -33,9 +33,10 @@ func (c *call) resumeFromCopy(r *ompb.ResumeFromCopy) (*ompb.Response, error) {
 			r.Id, Recovery(c.tx))
 	}
 	table.IDs.Put(c.tx, []byte(recoveryRow), table.U64(r.Id))
-	c.raiseIDs(unknownIDs, r.Id) // the ids of an earlier recovery may begin at a later time, if a clock was wrong
-	c.doubtTargets()
-	var preserve []*ompb.ContainerInfo
+	// r.Id is a time. That alone is not enough: with a wrong clock, an earlier recovery may have chosen a later one.
+	c.raiseIDs(unknownIDs, r.Id)
+	c.markTargetsUnchecked()
+	var preserve []*ompb.ContainerInfo // collected first, because a scan must not write to its table
 	for _, m := range table.Containers.Scan(c.tx, nil, nil) {
 		if !m.Fenced {
 			preserve = append(preserve, m)
@@ -44,7 +45,8 @@ func (c *call) resumeFromCopy(r *ompb.ResumeFromCopy) (*ompb.Response, error) {
 	for _, m := range preserve {
 		m.Preserved = true
 		if m.State == dnpb.ContainerState_OPEN {
-			m.State, m.ModifiedNs = dnpb.ContainerState_CLOSING, c.now()
+			m.State = dnpb.ContainerState_CLOSING
+			m.ModifiedNs = c.now()
 		}
 		c.putContainer(m)
 	}

@@ -20,8 +20,11 @@ func (c *call) appendKey(b *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response,
 	if err := precondition.Check(r.Condition, old); err != nil {
 		return nil, err
 	}
-	if err := checkAppend(b, old, r); err != nil || old == nil {
+	if err := checkAppend(b, old, r); err != nil {
 		return nil, err
+	}
+	if old == nil {
+		return nil, nil
 	}
 	if err := errors.Join(checkDigests(r.Etag, r.Checksums), checkEncryption(b, r.Encryption)); err != nil {
 		return nil, err
@@ -34,6 +37,7 @@ func (c *call) appendKey(b *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response,
 		k = c.current(b, r.Key)
 	}
 	p := &ompb.Part{Size: r.Size, Etag: r.Etag, Checksums: r.Checksums, Salt: r.Encryption.GetSalt()}
+	// An append leaves no past version. Instead, the part records what withoutAppends needs to cut it off again.
 	p.Before = &ompb.BeforeAppend{
 		Index: c.index, User: c.actor(), Generation: k.Generation, ModifiedNs: k.ModifiedNs, Etag: k.Etag,
 		Origin: k.Origin, Single: k.Appends == nil && len(k.Parts) == 0,
@@ -53,6 +57,8 @@ func (c *call) appendKey(b *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response,
 
 // checkAppend checks that the bytes of r can be added to k, which is nil if the key does not exist.
 func checkAppend(b *ompb.BucketInfo, k *ompb.KeyInfo, r *ompb.CommitKey) error {
+	setsMetadata := len(r.Meta.GetMetadata()) > 0 || len(r.Meta.GetTags()) > 0
+	setsLock := r.Retention != nil || r.LegalHold
 	switch size := k.GetSize(); {
 	case b.Versioning != "":
 		return ozerr.New(ozerr.NotSupported,
@@ -64,9 +70,9 @@ func checkAppend(b *ompb.BucketInfo, k *ompb.KeyInfo, r *ompb.CommitKey) error {
 		return ozerr.New(ozerr.InvalidRequest, "Request body cannot be empty when 'write offset' is specified.")
 	case k == nil:
 		return nil
-	case size+r.Size < size || size+r.Size > maxCipherSize:
+	case size+r.Size < size || size+r.Size > maxCipherSize: // the first test catches an overflow
 		return ozerr.New(ozerr.InvalidRequest, "the key would have too many bytes")
-	case len(r.Meta.GetMetadata())+len(r.Meta.GetTags()) > 0 || r.Acl != nil || r.Retention != nil || r.LegalHold:
+	case setsMetadata, setsLock, r.Acl != nil:
 		return ozerr.New(ozerr.InvalidRequest,
 			"Cannot specify both a write offset value and user-defined object metadata for existing objects.")
 	case r.ModifiedNs != 0 || r.VersionId != "":
@@ -87,6 +93,7 @@ func addPart(k *ompb.KeyInfo, p *ompb.Part) (added []*ompb.Part, err error) {
 				ForeignEtag: k.ForeignEtag,
 			}}
 		}
+		// A checksum of checksums cannot be continued, so it is replaced by the CRC of the whole content, if any.
 		isComposite := func(s *ompb.Checksum) bool { return s.Type == partsums.Composite }
 		if slices.ContainsFunc(k.Checksums, isComposite) {
 			k.Checksums = partsums.Join(k.Checksums, k.Parts...)
@@ -109,38 +116,40 @@ func addPart(k *ompb.KeyInfo, p *ompb.Part) (added []*ompb.Part, err error) {
 // withoutAppends truncates k to its content at the raft index at, and returns k, which must have all its
 // blocks and parts. If the truncated object is a multipart object, it loses all checksums except CRCs.
 func withoutAppends(k *ompb.KeyInfo, at uint64) *ompb.KeyInfo {
-	n := appendsAfter(k, at)
-	if n < 0 {
+	keptParts := appendsAfter(k, at)
+	if keptParts < 0 {
 		return k
 	}
-	blocks := len(k.Blocks)
-	parts := len(k.Parts)
+	oldBlocks := len(k.Blocks)
+	oldParts := len(k.Parts)
 	var cut uint64 // stored bytes
-	for _, p := range k.Parts[n:] {
+	for _, p := range k.Parts[keptParts:] {
 		k.Size -= p.Size
 		cut += storedSize(k.Encryption, p.Size)
 	}
 	for cut > 0 && len(k.Blocks) > 0 { // each append has blocks of its own
 		last := len(k.Blocks) - 1
-		cut = cut - k.Blocks[last].Length
+		cut -= k.Blocks[last].Length
 		k.Blocks = k.Blocks[:last]
 	}
-	before := k.Parts[n].Before
+	before := k.Parts[keptParts].Before
 	k.Generation = max(before.Generation, k.AddedIndex)
 	k.ModifiedNs = before.ModifiedNs
 	k.Etag = before.Etag
-	k.Parts = k.Parts[:n]
+	k.Parts = k.Parts[:keptParts]
 	k.Appends = nil
 	k.Origin = before.Origin
 	switch {
-	case n == 0:
+	case keptParts == 0: // the object was empty
 		k.Checksums = nil
-	case before.Single:
-		k.Parts, k.Checksums = nil, k.Parts[0].Checksums
+	case before.Single: // the object came from a single PUT, which the first append has turned into part 1
+		k.Checksums = k.Parts[0].Checksums
+		k.Parts = nil
 	default:
 		k.Checksums = partsums.Join(k.Parts[0].Checksums, k.Parts...)
 	}
-	k.MetadataBytes -= min(k.MetadataBytes, uint64(listBytes(k.Key, blocks-len(k.Blocks), parts-len(k.Parts))))
+	cutMetadata := listBytes(k.Key, oldBlocks-len(k.Blocks), oldParts-len(k.Parts))
+	k.MetadataBytes -= min(k.MetadataBytes, uint64(cutMetadata))
 	return k
 }
 

@@ -47,7 +47,7 @@ func Apply(tx *table.Txn, index uint64, req *ompb.Request) *ompb.Response {
 	if first, ok := c.firstResponse(); ok {
 		return first
 	}
-	if req.Operation().GetKind() == ompb.Operation_CHANGE && tx.Enter(index) {
+	if req.Operation().GetKind() == ompb.Operation_CHANGE && tx.Enter(index) { // the first change of the entry
 		c.notePointInTime()
 	}
 	var resp *ompb.Response

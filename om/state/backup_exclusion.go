@@ -35,13 +35,21 @@ func ExcludedBuckets(tx *table.Txn, names []string) Excluded {
 	excluded := Excluded{}
 	c := &call{tx: tx}
 	for id, b := range AllBuckets(tx) {
-		named := slices.Contains(names, NameInBackup(b)) || slices.Contains(names, "/"+b.Volume+"/"+b.Name) ||
-			(b.S3 && slices.Contains(names, "/s3v/"+b.S3Name()))
-		if named && b.Fork == nil && copyingForks(c.history(b)) == 0 {
+		if !isNamedIn(names, b) {
+			continue
+		}
+		if b.Fork == nil && copyingForks(c.history(b)) == 0 {
 			excluded[id] = b
 		}
 	}
 	return excluded
+}
+
+func isNamedIn(names []string, b *ompb.BucketInfo) bool {
+	if b.S3 && slices.Contains(names, "/s3v/"+b.S3Name()) {
+		return true
+	}
+	return slices.Contains(names, NameInBackup(b)) || slices.Contains(names, "/"+b.Volume+"/"+b.Name)
 }
 
 // Hash identifies the set of buckets. It is "" for none.
@@ -80,6 +88,7 @@ func (e Excluded) owner(tx *table.Txn) func(reference) bool {
 		}
 	}
 	return func(r reference) bool {
+		// After the byte with its kind, the reference of a part has the upload id, and any other has the bucket id.
 		if r[0] == partReferenceKind {
 			return uploads[string(r[1:1+table.UploadIDSize])]
 		}

@@ -14,7 +14,7 @@ func (c *call) expectBackup(r *ompb.ExpectBackup) (*ompb.Response, error) {
 	return nil, nil
 }
 
-// MaxKeyUsesBytes limits a RecordKeyUses, which then has room for thousands of keys.
+// MaxKeyUsesBytes limits a RecordKeyUses, and is enough for thousands of keys.
 const MaxKeyUsesBytes = 256 << 10
 
 func (c *call) recordKeyUses(r *ompb.RecordKeyUses) (*ompb.Response, error) {

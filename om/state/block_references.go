@@ -54,7 +54,7 @@ func (c *call) blockRow(id blockID) (blockRow, bool) {
 
 // decodeBlockRow fails the transaction and returns false if the row is damaged.
 func decodeBlockRow(tx *table.Txn, v []byte) (blockRow, bool) {
-	if len(v) != 16 {
+	if len(v) != 4+8+4 { // refs, length, crc
 		tx.Corrupt("block row")
 		return blockRow{}, false
 	}
@@ -161,6 +161,7 @@ func (c *call) releaseBlocks(r *ompb.ReleaseBlocks) (*ompb.Response, error) {
 	return nil, nil
 }
 
+// free queues a block without references for deletion on the datanodes.
 func (c *call) free(id blockID, length uint64) {
 	c.freed += length
 	d := &ompb.DeletedBlock{
@@ -170,6 +171,7 @@ func (c *call) free(id blockID, length uint64) {
 	table.Deleted.Put(c.tx, table.PositionKey(d.Index, d.Ordinal), d)
 }
 
+// forgetDeletedBlocks removes the last rows of blocks whose deletion the datanodes have confirmed.
 func (c *call) forgetDeletedBlocks(r *ompb.ForgetDeletedBlocks) (*ompb.Response, error) {
 	for _, f := range r.Blocks {
 		row := table.PositionKey(f.Index, f.Ordinal)

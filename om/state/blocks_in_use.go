@@ -44,7 +44,7 @@ func (u *BlockUse) readRow(tx *table.Txn) {
 	u.row, u.hasRow = (&call{tx: tx}).blockRow(blockID{u.Container, u.Local})
 }
 
-// joinUses merges sorted block rows and sorted reference rows.
+// joinUses merges sorted block rows and sorted reference rows. It yields each block that occurs in either, in order.
 func joinUses(tx *table.Txn, rows, references iter.Seq2[[]byte, []byte]) iter.Seq[BlockUse] {
 	return func(yield func(BlockUse) bool) {
 		next, stop := iter.Pull(countReferences(references))
@@ -52,21 +52,24 @@ func joinUses(tx *table.Txn, rows, references iter.Seq2[[]byte, []byte]) iter.Se
 		referenced, more := next()
 		for key, value := range rows {
 			u := useAt(key)
-			if u.row, u.hasRow = decodeBlockRow(tx, value); !u.hasRow {
+			u.row, u.hasRow = decodeBlockRow(tx, value)
+			if !u.hasRow { // the row is damaged, and tx has failed
 				return
 			}
-			for ; more && !u.before(referenced); referenced, more = next() {
-				if !referenced.before(u) {
+			for more && !u.before(referenced) {
+				isSameBlock := !referenced.before(u)
+				if isSameBlock {
 					u.References = referenced.References
-				} else if !yield(referenced) {
+				} else if !yield(referenced) { // an earlier block, which has references but no row
 					return
 				}
+				referenced, more = next()
 			}
 			if !yield(u) {
 				return
 			}
 		}
-		for more && yield(referenced) {
+		for more && yield(referenced) { // the blocks after the last row
 			referenced, more = next()
 		}
 	}
@@ -77,7 +80,9 @@ func countReferences(references iter.Seq2[[]byte, []byte]) iter.Seq[BlockUse] {
 	return func(yield func(BlockUse) bool) {
 		var u BlockUse
 		for key := range references {
-			if next := useAt(key); u.References == 0 || u.before(next) {
+			next := useAt(key)
+			beginsBlock := u.References == 0 || u.before(next)
+			if beginsBlock {
 				if u.References > 0 && !yield(u) {
 					return
 				}
@@ -97,7 +102,10 @@ func useAt(key []byte) BlockUse {
 }
 
 func (u BlockUse) before(other BlockUse) bool {
-	return u.Container < other.Container || (u.Container == other.Container && u.Local < other.Local)
+	if u.Container != other.Container {
+		return u.Container < other.Container
+	}
+	return u.Local < other.Local
 }
 
 // listed returns the block as datanodes and backups need it. If the block's row is missing, the length and the
@@ -117,12 +125,13 @@ func (u BlockUse) listed(tx *table.Txn) *ompb.ContainerBlock {
 				b.HasCrc = true
 			}
 		}
-		return b.Length == 0
+		return b.Length == 0 // the search goes on until an object has the block
 	})
 	return b
 }
 
-// isUsedOnlyBy reports whether both facts say that a block has no references but those that owns accepts.
+// isUsedOnlyBy reports whether owns accepts all reference rows of a block, and the count in the block's row confirms
+// that there are no others.
 func isUsedOnlyBy(tx *table.Txn, references *table.Iter, id blockID, owns func(reference) bool) bool {
 	u := BlockUse{Container: id.container, Local: id.local}
 	prefix := id.row()

@@ -15,7 +15,8 @@ const (
 	metaPerBlock = 100
 )
 
-// referenceCost returns as how many blocks one block of a version counts. Its reference contains the key.
+// referenceCost returns how much one block of a version counts towards MaxMoved. Its reference row contains the key,
+// so a long key costs more.
 func (c *call) referenceCost(key string) int {
 	if !c.countsMetadata() {
 		return 1
@@ -26,8 +27,9 @@ func (c *call) referenceCost(key string) int {
 // reserveMoves returns UNAVAILABLE if moving n blocks would exceed MaxMoved for this raft entry.
 // The first request of an entry, or the first key of DeleteKeys, may move any number.
 func (c *call) reserveMoves(n int) error {
-	before := c.tx.Charge(c.index, 0) - c.moved
-	if before > 0 && before+c.moved+n > MaxMoved {
+	byEntry := c.tx.Charge(c.index, 0) // a charge of 0 only reads the sum
+	byEarlierRequests := byEntry - c.moved
+	if byEarlierRequests > 0 && byEntry+n > MaxMoved {
 		return ozerr.New(ozerr.Unavailable, "too many references to blocks change at once, try again")
 	}
 	c.charge(n)

@@ -31,7 +31,7 @@ func (c *call) bucket(ref *ompb.BucketRef, expectedOwner string) (*ompb.BucketIn
 func (c *call) sharedBucket(ref *ompb.BucketRef, expectedOwner string) (*ompb.BucketInfo, error) {
 	volume := ref.GetVolume()
 	name := ref.GetBucket()
-	if volume == "" {
+	if volume == "" { // the name is one of S3
 		v, ok := table.S3Names.Get(c.tx, []byte(name))
 		if !ok {
 			return nil, ozerr.New(ozerr.BucketNotFound, "bucket %s does not exist", name)
@@ -50,7 +50,10 @@ func (c *call) sharedBucket(ref *ompb.BucketRef, expectedOwner string) (*ompb.Bu
 
 // ownedBy returns b, or WrongBucketOwner if it does not have the expected owner.
 func ownedBy(b *ompb.BucketInfo, expected string) (*ompb.BucketInfo, error) {
-	if expected != "" && expected != b.Owner && expected != identity.CanonicalID(b.Owner) {
+	if expected == "" {
+		return b, nil
+	}
+	if expected != b.Owner && expected != identity.CanonicalID(b.Owner) {
 		return nil, ozerr.New(ozerr.WrongBucketOwner, "bucket %s does not belong to %s", b.Name, expected)
 	}
 	return b, nil
@@ -78,9 +81,11 @@ func (c *call) createBucket(r *ompb.CreateBucket) (*ompb.Response, error) {
 		return nil, err
 	}
 	owner := cmp.Or(r.Owner, c.req.User)
-	if there := c.bucketWithName(r); there != nil {
-		if r.S3 && there.Owner == owner && there.S3 && there.S3Name() == r.Bucket {
-			return bucketResponse(there), ozerr.New(ozerr.BucketAlreadyOwned, "bucket %s is already yours", r.Bucket)
+	if existing := c.bucketWithName(r); existing != nil {
+		bothInS3 := r.S3 && existing.S3
+		sameS3Name := bothInS3 && existing.S3Name() == r.Bucket
+		if sameS3Name && existing.Owner == owner {
+			return bucketResponse(existing), ozerr.New(ozerr.BucketAlreadyOwned, "bucket %s is already yours", r.Bucket)
 		}
 		return nil, ozerr.New(ozerr.BucketAlreadyExists, "bucket %s already exists", r.Bucket)
 	}
@@ -127,7 +132,8 @@ func (c *call) checkCreateBucket(r *ompb.CreateBucket) error {
 	if !bucketname.Valid(r.Volume) {
 		return ozerr.New(ozerr.InvalidVolumeName, "invalid volume name %q", r.Volume)
 	}
-	if !bucketname.Valid(r.Bucket) || (r.S3 && !bucketname.ValidS3(r.Bucket)) {
+	invalidInS3 := r.S3 && !bucketname.ValidS3(r.Bucket)
+	if invalidInS3 || !bucketname.Valid(r.Bucket) {
 		return ozerr.New(ozerr.InvalidBucketName, "invalid bucket name %q", r.Bucket)
 	}
 	if err := errors.Join(checkReplication(r.Replication), checkScheme(r.Scheme), checkOwnership(r.ObjectOwnership),
@@ -190,7 +196,7 @@ func (c *call) setS3Name(b *ompb.BucketInfo, name string) error {
 		table.S3Names.Delete(c.tx, []byte(b.S3Name()))
 	}
 	b.S3 = true
-	b.Link = name
+	b.Link = name // the name in S3, which is stored only if it differs from the bucket's own
 	if name == b.Name {
 		b.Link = ""
 	}
@@ -238,7 +244,8 @@ func holdsAny(it *table.Iter) bool { return it.Count(1) > 0 }
 func (c *call) getBucket(b *ompb.BucketInfo, r *ompb.GetBucket) (*ompb.Response, error) {
 	if !r.Brief {
 		b = proto.CloneOf(b)
-		b.Usage, b.History = c.usage(bucketUsage(b)), c.historyInfo(b)
+		b.Usage = c.usage(bucketUsage(b))
+		b.History = c.historyInfo(b)
 	}
 	return bucketResponse(b), nil
 }
@@ -246,15 +253,17 @@ func (c *call) getBucket(b *ompb.BucketInfo, r *ompb.GetBucket) (*ompb.Response,
 func (c *call) listBuckets(r *ompb.ListBuckets) (*ompb.Response, error) {
 	list := &ompb.BucketList{}
 	limit := page(r.Limit)
-	add := func(b *ompb.BucketInfo) bool {
-		if b == nil || (r.Owner != "" && b.Owner != r.Owner) {
+	add := func(b *ompb.BucketInfo) (goOn bool) {
+		ofOtherOwner := r.Owner != "" && b.GetOwner() != r.Owner
+		if b == nil || ofOtherOwner {
 			return true
 		}
 		if len(list.Buckets) == limit {
 			list.Truncated = true
 			return false
 		}
-		b.Usage, b.History = c.usage(bucketUsage(b)), c.historyInfo(b)
+		b.Usage = c.usage(bucketUsage(b))
+		b.History = c.historyInfo(b)
 		b.Acl = groupGrants(b.Acl)
 		list.Buckets = append(list.Buckets, b)
 		return true
@@ -297,9 +306,10 @@ const maxLookedUp = 1100
 // buckets, it searches the raw rows for the owner's name, which is much faster than looking up each bucket.
 func (c *call) s3Buckets(r *ompb.ListBuckets, add func(*ompb.BucketInfo) bool) {
 	n := 0
-	rest := ""
+	rest := "" // the first name that was not looked up
 	for name, target := range table.S3Names.Scan(c.tx, []byte(r.Prefix), []byte(afterName(r.After))) {
-		if n++; n > maxLookedUp {
+		n++
+		if n > maxLookedUp {
 			rest = string(name)
 			break
 		}
@@ -310,6 +320,7 @@ func (c *call) s3Buckets(r *ompb.ListBuckets, add func(*ompb.BucketInfo) bool) {
 	if rest == "" {
 		return
 	}
+	// The row of each of the owner's buckets contains the encoded field Owner. add sorts out false matches.
 	field, _ := proto.Marshal(&ompb.BucketInfo{Owner: r.Owner}) // after an error, all rows match
 	owned := map[string]bool{}
 	for key, row := range table.Buckets.Raw.Scan(c.tx, nil, nil) {

@@ -51,7 +51,8 @@ func (c *call) changeBucket(b *ompb.BucketInfo, r *ompb.SetBucket) error {
 		return checkACL(b.Acl)
 	case *ompb.SetBucket_Encryption:
 		b.BlocksCustomerKeys = change.Encryption.GetBlockCustomerKeys()
-		if b.Encryption = change.Encryption; b.Encryption.GetAlgorithm() == "" {
+		b.Encryption = change.Encryption
+		if b.Encryption.GetAlgorithm() == "" {
 			b.Encryption = nil
 		}
 		return checkShort(b.Encryption.GetAlgorithm(), b.Encryption.GetKeyId())
@@ -62,7 +63,8 @@ func (c *call) changeBucket(b *ompb.BucketInfo, r *ompb.SetBucket) error {
 		c.putDocument(b, change.Document)
 		return nil
 	case *ompb.SetBucket_ReplicationConfig:
-		b.Replication, b.Scheme = change.ReplicationConfig.GetReplication(), change.ReplicationConfig.GetScheme()
+		b.Replication = change.ReplicationConfig.GetReplication()
+		b.Scheme = change.ReplicationConfig.GetScheme()
 		return errors.Join(checkReplication(b.Replication), checkScheme(b.Scheme))
 	case *ompb.SetBucket_S3Name:
 		return c.setS3Name(b, change.S3Name)
@@ -108,7 +110,9 @@ func setObjectLock(b *ompb.BucketInfo, l *ompb.ObjectLock) error {
 			return ozerr.New(ozerr.InvalidArgument, "the default retention needs a mode")
 		}
 	case governance, compliance:
-		if (l.Days == 0) == (l.Years == 0) || l.Years > maxYears || l.Days > maxYears*365 {
+		hasOneUnit := (l.Days == 0) != (l.Years == 0)
+		tooLong := l.Years > maxYears || l.Days > maxYears*365
+		if !hasOneUnit || tooLong {
 			return ozerr.New(ozerr.InvalidArgument, "invalid default retention of %d days and %d years",
 				l.Days, l.Years)
 		}

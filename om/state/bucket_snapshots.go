@@ -31,9 +31,10 @@ func (c *call) snapshot(b *ompb.BucketInfo, name string) (*ompb.SnapshotInfo, er
 
 // checkSnapshotName checks that a name is valid and free.
 func (c *call) checkSnapshotName(b *ompb.BucketInfo, name string) error {
-	const first = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
-	if name == "" || len(name) > maxSnapshotName || !strings.Contains(first, name[:1]) ||
-		strings.Trim(name, first+"._-") != "" {
+	const alphanumeric = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+	validLength := name != "" && len(name) <= maxSnapshotName
+	validCharacters := strings.IndexAny(name, alphanumeric) == 0 && strings.Trim(name, alphanumeric+"._-") == ""
+	if !validLength || !validCharacters {
 		return ozerr.New(ozerr.InvalidArgument,
 			`invalid snapshot name %.80q: use up to 63 letters and digits, and ".", "_" or "-" after the first`, name)
 	}
@@ -79,6 +80,8 @@ func (c *call) timeOf(b *ompb.BucketInfo, at *ompb.At) int64 {
 	return c.now()
 }
 
+// deleteSnapshot deletes a snapshot. With r.ProtectHistory, the snapshot only gets an expiry after the undo window, or
+// after a day if that is later, so that a stolen key cannot destroy it at once.
 func (c *call) deleteSnapshot(b *ompb.BucketInfo, r *ompb.DeleteSnapshot) (*ompb.Response, error) {
 	s, err := c.unlockedSnapshot(b, r.Name)
 	if err != nil {
@@ -91,7 +94,7 @@ func (c *call) deleteSnapshot(b *ompb.BucketInfo, r *ompb.DeleteSnapshot) (*ompb
 		stays := max(Window(c.clusterHistory(), c.history(b)), Guarded)
 		return c.putSnapshot(b, s, cmp.Or(s.ExpiresNs, c.latest()+int64(stays)))
 	}
-	c.setExpiry(b, s, 0)
+	c.setExpiry(b, s, 0) // corrects the count of expiring snapshots
 	h := c.history(b)
 	h.Snapshots--
 	unpin(b.Id, h, s.Index)
@@ -107,7 +110,7 @@ func (c *call) renameSnapshot(b *ompb.BucketInfo, r *ompb.RenameSnapshot) (*ompb
 	}
 	table.Snapshots.Delete(c.tx, table.ObjectKey(b.Id, s.Name))
 	s.Name = r.To
-	s.Schedule = ""
+	s.Schedule = "" // a renamed snapshot stays: it leaves the rotation, and loses its expiry
 	return c.putSnapshot(b, s, 0)
 }
 
@@ -137,16 +140,20 @@ func Snapshots(tx *table.Txn, bucket uint64) []*ompb.SnapshotInfo {
 	return all
 }
 
+// setSchedule sets how many hourly and daily snapshots are kept. With protect, it refuses to keep fewer.
 func (c *call) setSchedule(b *ompb.BucketInfo, s *ompb.SnapshotSchedule, protect bool) error {
 	n := uint64(s.GetHourly()) + uint64(s.GetDaily())
 	if n > maxScheduled {
 		return ozerr.New(ozerr.InvalidArgument, "a schedule can keep at most %d snapshots", maxScheduled)
 	}
 	h := c.history(b)
-	if protect && (c.keepsFewer(b, "hourly", s.GetHourly(), h.Schedule.GetHourly()) ||
-		c.keepsFewer(b, "daily", s.GetDaily(), h.Schedule.GetDaily())) {
-		return ozerr.New(ozerr.InvalidRequest, "Fewer snapshots would erase history, so this needs the admin key: "+
-			"ozone sh snapshot schedule %s", BucketPath(b))
+	if protect {
+		keepsFewer := c.keepsFewer(b, "hourly", s.GetHourly(), h.Schedule.GetHourly()) ||
+			c.keepsFewer(b, "daily", s.GetDaily(), h.Schedule.GetDaily())
+		if keepsFewer {
+			return ozerr.New(ozerr.InvalidRequest, "Fewer snapshots would erase history, so this needs the admin key: "+
+				"ozone sh snapshot schedule %s", BucketPath(b))
+		}
 	}
 	h.Schedule = nil
 	if n > 0 {

@@ -59,7 +59,7 @@ func (c *call) change(b *ompb.BucketInfo, why cause, edits ...edit) error {
 
 // checkEdit returns an error if a limit or a lock forbids the edit.
 func (c *call) checkEdit(b *ompb.BucketInfo, why cause, e *edit) error {
-	if why.inherits {
+	if why.inherits { // clients of the fork see this version already, so only the size of the entry can matter
 		return c.reserveMoves(len(e.new.Blocks) * c.referenceCost(e.key()))
 	}
 	if err := cmp.Or(checkKey(e.key()), c.checkLocks(why, e)); err != nil {
@@ -97,10 +97,12 @@ func (c *call) checkLocks(why cause, e *edit) error {
 // checkVacant returns an error if the new version would take the row or the id of a version that stays.
 func (c *call) checkVacant(b *ompb.BucketInfo, e *edit) error {
 	var other *ompb.KeyInfo
-	if e.new.Serial != 0 {
+	if e.new.Serial != 0 { // an undo puts the version back with its old order
 		other = c.findByOrder(b, e.key(), orderOf(e.new))
 	}
-	if other == nil && !e.getsID && (e.old == nil || e.old.VersionId != e.new.VersionId) {
+	replacesSameID := e.old != nil && e.old.VersionId == e.new.VersionId
+	idMayBeTaken := !e.getsID && !replacesSameID
+	if other == nil && idMayBeTaken {
 		other = c.findExactly(b, e.key(), versionName(e.new))
 	}
 	if other != nil {
@@ -119,7 +121,9 @@ func (c *call) movedBlocks(b *ompb.BucketInfo, e *edit) int {
 		return len(e.appended.GetBlocks())
 	}
 	n := len(e.old.GetBlocks()) + len(e.new.GetBlocks())
-	if b.Versioning != "" && e.new != nil && !isCurrent(e.old) && c.keepsHistory(b) {
+	addsVersion := b.Versioning != "" && e.new != nil
+	mayDemote := addsVersion && !isCurrent(e.old)
+	if mayDemote && c.keepsHistory(b) {
 		n += len(c.current(b, e.key()).GetBlocks()) // the history gets a copy of the current version
 	}
 	return n
@@ -138,14 +142,16 @@ func (c *call) commitEdit(b *ompb.BucketInfo, why cause, e *edit) {
 		c.writeVersions(b, why, e, newest)
 	}
 	c.count(b, e.growth())
-	if why.replicates || why == byCopy {
-		c.markEdit(b, why, e, e.old.SameVersion(newest))
+	if why.replicates || why == byCopy { // a copy is not sent on, but is counted as left out
+		wasNewest := e.old.SameVersion(newest)
+		c.markEdit(b, why, e, wasNewest)
 	}
-	switch {
-	case e.event == "":
-	case e.new == nil:
+	if e.event == "" {
+		return
+	}
+	if e.new == nil {
 		c.emit(b, e.event, &ompb.KeyInfo{Key: e.old.Key, VersionId: e.old.VersionId})
-	default:
+	} else {
 		c.emit(b, e.event, e.new)
 	}
 }
@@ -156,7 +162,8 @@ func (c *call) stamp(b *ompb.BucketInfo, why cause, e *edit, newest *ompb.KeyInf
 	if v == nil || why.inherits {
 		return
 	}
-	v.AddedIndex, v.AddedBy = c.index, v.Author()
+	v.AddedIndex = c.index
+	v.AddedBy = v.Author()
 	c.beginPeriod(why, v)
 	if v.Serial != 0 { // an undo is restoring an existing version, which keeps its author
 		return
@@ -164,10 +171,12 @@ func (c *call) stamp(b *ompb.BucketInfo, why cause, e *edit, newest *ompb.KeyInf
 	c.noteFirstLocks(b, v, e.lockedBy)
 	v.Serial = c.nextIDs("version", 1)
 	v.Generation = c.index
-	v.AddedBy = ""
+	v.AddedBy = "" // the author of a new version is its writer, see KeyInfo.Author
+	// A version that was made from an older one, as by an undo, keeps the content's identity and age.
 	v.Origin = cmp.Or(v.Origin, v.Serial)
 	if v.WrittenIndex == 0 {
-		v.WrittenIndex, v.WrittenNs = c.index, c.latest()
+		v.WrittenIndex = c.index
+		v.WrittenNs = c.latest()
 	}
 	v.OrderNs = c.now()
 	if v.Imported {
@@ -190,7 +199,7 @@ func (c *call) beginPeriod(why cause, v *ompb.KeyInfo) {
 	v.CurrentSince = c.index
 	v.Writer = ""
 	v.ByUndo = why.undo
-	if c.actor() != v.Owner {
+	if c.actor() != v.Owner { // an empty Writer stands for the owner, see KeyInfo.MadeCurrentBy
 		v.Writer = c.actor()
 	}
 }

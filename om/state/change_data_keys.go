@@ -22,13 +22,15 @@ func (c *call) replaceDataKeys(r *ompb.ReplaceDataKeys) (*ompb.Response, error) 
 	for _, key := range r.Replacements {
 		row := key.Position.Row
 		if key.Position.Table == ompb.InUploads {
-			if u := table.Uploads.Get(c.tx, row); replaceDataKey(u.GetEncryption(), key) {
+			u := table.Uploads.Get(c.tx, row)
+			if replaceDataKey(u.GetEncryption(), key) {
 				table.Uploads.Put(c.tx, row, u)
 			}
 			continue
 		}
 		rows := versions[key.Position.Table]
-		if v := rows.Brief(c.tx, row); replaceDataKey(v.GetEncryption(), key) {
+		v := rows.Brief(c.tx, row)
+		if replaceDataKey(v.GetEncryption(), key) {
 			rows.Change(c.tx, row, v)
 		}
 	}
@@ -41,7 +43,9 @@ func checkReplacements(keys []*ompb.ReplaceDataKeys_Replacement) error {
 		return ozerr.New(ozerr.InvalidRequest, "too many data keys: %d", len(keys))
 	}
 	for _, key := range keys {
-		if at := key.GetPosition(); len(at.GetRow()) == 0 || len(at.Row) > maxRowKey || at.Table > ompb.InPast {
+		at := key.GetPosition()
+		validRow := len(at.GetRow()) > 0 && len(at.Row) <= maxRowKey
+		if !validRow || at.Table > ompb.InPast {
 			return ozerr.New(ozerr.InvalidRequest, "a data key has no valid position")
 		}
 		if len(key.Wrapped) == 0 || len(key.Wrapped) > maxWrappedKey {
@@ -61,7 +65,7 @@ func replaceDataKey(e *ompb.Encryption, key *ompb.ReplaceDataKeys_Replacement) b
 	}
 	e.WrappedKey = key.Wrapped
 	e.KeyChecksum = key.KeyChecksum
-	if e.Kind == "SSE-S3" {
+	if e.Kind == "SSE-S3" { // with aws:kms, clients see the id, so it must stay
 		e.KeyId = key.KeyId
 	}
 	return true

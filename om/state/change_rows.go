@@ -25,16 +25,19 @@ func (c *call) writeVersions(b *ompb.BucketInfo, why cause, e *edit, newest *omp
 	}
 	removesNewest := e.old.SameVersion(newest)
 	addsNewest := orderOf(newest).older(orderOf(e.new))
+	newestChanges := removesNewest || addsNewest
+	newestRemains := newest != nil && !removesNewest
 	switch {
-	case newest.GetDeleteMarker() && (removesNewest || addsNewest):
+	case newest.GetDeleteMarker() && newestChanges:
 		table.Markers.Delete(c.tx, table.ObjectKey(b.Id, newest.Key))
-	case newest != nil && addsNewest && !removesNewest:
+	case newestRemains && addsNewest:
 		c.demote(b, why, newest, e.new)
 	}
 	if e.new != nil {
 		c.storeVersion(b, e.new, addsNewest)
 	}
-	if removesNewest && !addsNewest && b.Versioning != "" {
+	uncoversOlder := removesNewest && !addsNewest
+	if uncoversOlder && b.Versioning != "" {
 		c.promote(b, why, c.nextOlder(b, newest))
 	}
 }
@@ -57,7 +60,8 @@ func (c *call) removeVersion(b *ompb.BucketInfo, why cause, v, next *ompb.KeyInf
 	if !isCurrent(v) {
 		c.unindexVersionID(b, v)
 	}
-	if why.discards || !c.moveToPast(b, why, v, next) {
+	movedToPast := !why.discards && c.moveToPast(b, why, v, next)
+	if !movedToPast {
 		rows, row := rowOf(b, v)
 		c.freeLayout(rows.Detach(c.tx, row))
 		c.removeReference(referenceOf(b, v), v.Blocks, nil)
@@ -83,10 +87,11 @@ func (c *call) promote(b *ompb.BucketInfo, why cause, v *ompb.KeyInfo) {
 	}
 	c.unindexVersionID(b, v)
 	table.Versions.Move(c.tx, versionRow(b, v.Key, orderOf(v)), table.Keys, row)
-	if v = table.Keys.Brief(c.tx, row); v == nil { // after a storage error
+	v = table.Keys.Brief(c.tx, row)
+	if v == nil { // after a storage error
 		return
 	}
-	v.AddedBy = v.Author()
+	v.AddedBy = v.Author() // before beginPeriod replaces the writer, from which the author may be derived
 	c.beginPeriod(why, v)
 	table.Keys.Change(c.tx, row, v)
 	if why.undo {
@@ -107,7 +112,11 @@ func (c *call) reindex(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 	it := table.Versions.Iter(c.tx, table.VersionsKey(b.Id, v.Key))
 	defer it.Close()
 	row := table.ObjectKey(b.Id, v.Key)
-	if v.DeleteMarker && !table.Keys.Has(c.tx, row) && it.Seek(nil) && table.Versions.DecodeHead(it).SameVersion(v) {
+	if !v.DeleteMarker || table.Keys.Has(c.tx, row) {
+		return
+	}
+	isNewest := it.Seek(nil) && table.Versions.DecodeHead(it).SameVersion(v)
+	if isNewest {
 		table.Markers.Put(c.tx, row, orderOf(v).bytes())
 	}
 }
@@ -122,13 +131,15 @@ func (c *call) unindexVersionID(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 func (c *call) writeInPlace(b *ompb.BucketInfo, e *edit) {
 	rows, row := rowOf(b, e.old)
 	if e.appended != nil {
-		e.new.Generation, e.new.Origin = c.index, c.nextIDs("version", 1)
+		// The content is new, so neither conditions nor undos may take it for the old one.
+		e.new.Generation = c.index
+		e.new.Origin = c.nextIDs("version", 1)
 		c.addReference(referenceOf(b, e.new), e.appended.Blocks)
 		rows.Extend(c.tx, c.index, row, e.new, e.appended)
 		return
 	}
 	if !proto.Equal(e.old.Acl, e.new.Acl) || !maps.Equal(e.old.Meta.GetTags(), e.new.Meta.GetTags()) {
-		e.new.RelabelledIndex = c.index
+		e.new.RelabelledIndex = c.index // lets an undo warn, because it reverts neither tags nor ACLs
 	}
 	if c.snapshotsLoseTags(b, e) {
 		c.addCopy(b, e.key(), &ompb.Removal{CurrentSince: e.old.CurrentSince, Retagged: true})

@@ -37,6 +37,8 @@ func addToSeries(list *ompb.ChangeSetList, r removal) {
 		}
 		return hasEnded
 	})
+	// The user's series moves to the end of the list. So the first series is the one that has been idle longest, and
+	// ends early if the list is full.
 	s := &ompb.Series{}
 	if i := slices.IndexFunc(list.Open, func(s *ompb.Series) bool { return s.Whole.User == change.User }); i >= 0 {
 		s = list.Open[i]
@@ -63,7 +65,7 @@ func addToBurst(list *ompb.ChangeSetList, s *ompb.Series, change *ompb.ChangeSet
 	}
 	s.Waiting = append(s.Waiting, change)
 	began := noteTime(s, change)
-	if began <= secondAgo {
+	if began <= secondAgo { // the last burstRate changes took a second or more, which is too slow
 		return
 	}
 	if s.Burst == nil {
@@ -100,7 +102,7 @@ func endBurst(list *ompb.ChangeSetList, s *ompb.Series) {
 	}
 }
 
-// endSeries lists a series and its last burst. If their periods differ by less than a second, they are one line.
+// endSeries lists a series and its last burst. If their periods differ by less than a second, only one is listed.
 func endSeries(list *ompb.ChangeSetList, s *ompb.Series) {
 	s.Whole.IsBurst = s.Burst != nil &&
 		max(s.Burst.FirstNs-s.Whole.FirstNs, s.Whole.LastNs-s.Burst.LastNs) < int64(time.Second)
@@ -130,7 +132,7 @@ func (r removal) asChangeSet() *ompb.ChangeSet {
 		FirstIndex: r.removed.index, LastIndex: r.removed.index, FirstNs: r.TimeNs, LastNs: r.TimeNs,
 	}
 	switch {
-	case r.Unlisted:
+	case r.Unlisted: // an erased delete marker
 	case r.Overwritten:
 		a.Overwritten = 1
 	default:

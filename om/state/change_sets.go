@@ -12,9 +12,10 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// ChangeSets are computed on demand from the removals of a bucket. They therefore add no cost to a deletion, and
+// Change sets are computed on demand from the removals of a bucket. They therefore add no cost to a deletion, and
 // describe only what can still be restored.
 
+// listChangeSets examines one page of removals. The client carries the unfinished list from page to page, in r.SoFar.
 func (c *call) listChangeSets(r *ompb.ListChangeSets) (*ompb.Response, error) {
 	b, err := c.bucketOrDeleted(r.Ref, r.DeletedId, r.ExpectedOwner)
 	if err != nil {
@@ -25,10 +26,19 @@ func (c *call) listChangeSets(r *ompb.ListChangeSets) (*ompb.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	FindChangeSets(c.tx, b.Id, list, func(rm *ompb.Removal, index uint64, _ []byte) bool {
-		inPlace := rm.Key == r.Prefix || (!r.SingleKey && strings.HasPrefix(rm.Key, r.Prefix))
-		return inPlace && index <= until && (r.By == "" || r.By == ompb.UserName(rm.User))
-	}, nil)
+	selects := func(rm *ompb.Removal, index uint64, _ []byte) bool {
+		if index > until {
+			return false
+		}
+		if r.By != "" && r.By != ompb.UserName(rm.User) {
+			return false
+		}
+		if r.SingleKey {
+			return rm.Key == r.Prefix
+		}
+		return strings.HasPrefix(rm.Key, r.Prefix)
+	}
+	FindChangeSets(c.tx, b.Id, list, selects, nil)
 	if !list.More {
 		list = &ompb.ChangeSetList{ChangeSets: ChangeSets(list)}
 	}
@@ -53,19 +63,19 @@ func FindChangeSets(tx *table.Txn, bucket uint64, list *ompb.ChangeSetList,
 			list.More = true
 			return
 		}
-		examined = examined + 1
+		examined++
 		index = rm.removed.index
 		switch {
-		case selects != nil && !selects(r, index, rm.row()):
+		case selects != nil && !selects(r, index, rm.row()): // the removal is skipped
 		case rm.erasesMarker(tx):
 			addToSeries(list, rm)
-		case !r.Unlisted && !r.Retagged && !rm.cleansUp(tx) && !rm.fillsNewFile(tx):
+		case rm.losesObject(tx):
 			addToSeries(list, rm)
 			if each != nil {
 				each(r, index, rm.row())
 			}
 		}
-		list.Next = append(append(list.Next[:0], row...), 0)
+		list.Next = append(append(list.Next[:0], row...), 0) // the smallest row key after row
 	}
 	forgetSmallChangeSets(list, ompb.LatestChangeSets+ompb.LargestChangeSets)
 }
@@ -81,20 +91,34 @@ func ChangeSets(list *ompb.ChangeSetList) []*ompb.ChangeSet {
 	return list.ChangeSets
 }
 
+// losesObject reports whether a removal counts as a deleted or overwritten object in the change sets.
+func (r removal) losesObject(tx *table.Txn) bool {
+	if r.Unlisted || r.Retagged {
+		return false
+	}
+	return !r.cleansUp(tx) && !r.fillsNewFile(tx)
+}
+
 // erasesMarker reports whether a client has deleted a delete marker by its id.
 func (r removal) erasesMarker(tx *table.Txn) bool {
-	return r.Unlisted && r.Erased && !r.ByUndo && !r.Overwritten && r.User != ompb.LifecycleActor &&
-		table.Past.Head(tx, r.row()).GetDeleteMarker()
+	deletedByID := r.Erased && !r.Overwritten
+	ofClient := !r.ByUndo && r.User != ompb.LifecycleActor
+	if !deletedByID || !ofClient {
+		return false
+	}
+	// The removals of all markers are unlisted, so the other removals need no read.
+	return r.Unlisted && table.Past.Head(tx, r.row()).GetDeleteMarker()
 }
 
 // cleansUp reports whether a removal is the deletion of a work file by the program that has written it.
 func (r removal) cleansUp(tx *table.Txn) bool {
-	return !r.Overwritten && undoplan.IsWorkFile(r.Key, r.Size) &&
-		undoplan.IsCleanup(r.Removal, table.Past.Head(tx, r.row()))
+	deletesWorkFile := !r.Overwritten && undoplan.IsWorkFile(r.Key, r.Size)
+	return deletesWorkFile && undoplan.IsCleanup(r.Removal, table.Past.Head(tx, r.row()))
 }
 
 func (r removal) fillsNewFile(tx *table.Txn) bool {
-	return r.Overwritten && r.Size == 0 && undoplan.FillsNewFile(r.Removal, table.Past.Head(tx, r.row()))
+	overwritesEmpty := r.Overwritten && r.Size == 0
+	return overwritesEmpty && undoplan.FillsNewFile(r.Removal, table.Past.Head(tx, r.row()))
 }
 
 // forgetSmallChangeSets drops the smallest change sets until keep remain. The latest ones are exempt.

@@ -19,13 +19,16 @@ func (c *call) checkBlocks(bs []*commonpb.Block, size uint64, share bool) error 
 		if container == nil {
 			return noContainer(id.container)
 		}
-		row, ok := c.blockRow(id)
-		switch whole := b.Offset == 0 && b.Length == b.BlockLength; {
-		case !ok && whole && container.Fenced:
+		row, committed := c.blockRow(id)
+		whole := b.Offset == 0 && b.Length == b.BlockLength
+		isNew := !committed && whole
+		switch {
+		case isNew && container.Fenced:
 			return ozerr.New(ozerr.ContainerClosed,
 				"container %d is closed for commits: the object was written too long ago", id.container)
-		case !ok && whole:
-		case !ok:
+		case isNew:
+			continue
+		case !committed:
 			return ozerr.New(ozerr.InvalidRequest, "block %d/%d: range of a block that is not committed",
 				id.container, id.local)
 		case row.refs == 0:
@@ -48,7 +51,10 @@ func checkPieces(bs []*commonpb.Block, size uint64) error {
 	lengths := make(map[blockID]uint64, len(bs))
 	for _, b := range bs {
 		id := idOf(b)
-		if b.Offset > b.BlockLength || b.Length > b.BlockLength-b.Offset || b.Length == 0 || b.Length > size-sum {
+		// Both tests subtract, because a sum of the request's numbers could overflow.
+		withinBlock := b.Offset <= b.BlockLength && b.Length <= b.BlockLength-b.Offset
+		withinObject := b.Length > 0 && b.Length <= size-sum
+		if !withinBlock || !withinObject {
 			return ozerr.New(ozerr.InvalidRequest, "block %d/%d: invalid range of %d bytes at %d in a block of %d",
 				id.container, id.local, b.Length, b.Offset, b.BlockLength)
 		}

@@ -59,6 +59,7 @@ func brief(k *ompb.KeyInfo) *ompb.KeyInfo {
 
 func (c *call) commitKey(b *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response, error) {
 	if r.WriteOffset != nil {
+		// Without a response or an error, the key does not exist yet, and the append is an ordinary write.
 		if response, err := c.appendKey(b, r); response != nil || err != nil {
 			return response, err
 		}
@@ -68,7 +69,8 @@ func (c *call) commitKey(b *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response,
 	if err != nil {
 		return nil, err
 	}
-	if err := c.checkBlocks(r.Blocks, storedSize(r.Encryption, r.Size), false); err != nil {
+	const mayShareBlocks = false
+	if err := c.checkBlocks(r.Blocks, storedSize(r.Encryption, r.Size), mayShareBlocks); err != nil {
 		return nil, err
 	}
 	if err := c.checkProtection(b, r.Acl, r.Retention, r.LegalHold); err != nil {

@@ -25,7 +25,7 @@ func (c *call) completeUpload(b *ompb.BucketInfo, r *ompb.CompleteUpload) (*ompb
 	if err != nil {
 		return nil, err
 	}
-	if u.info == nil {
+	if u.info == nil { // the upload is not open, so this may be a retry
 		return c.repeatComplete(u, r)
 	}
 	if err := cmp.Or(checkPartList(r.Parts), u.checkEncryption()); err != nil {

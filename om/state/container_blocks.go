@@ -13,7 +13,7 @@ import (
 // row, in order of local ids, starting after the given one.
 func BlocksOf(tx *table.Txn, container, after uint64) iter.Seq[*ompb.ContainerBlock] {
 	return func(yield func(*ompb.ContainerBlock) bool) {
-		if after == math.MaxUint64 {
+		if after == math.MaxUint64 { // after+1 would overflow
 			return
 		}
 		prefix := table.U64(container)
@@ -31,7 +31,7 @@ func BlocksOf(tx *table.Txn, container, after uint64) iter.Seq[*ompb.ContainerBl
 func BlocksSince(tx *table.Txn, index uint64) iter.Seq2[uint64, *ompb.ContainerBlock] {
 	return func(yield func(uint64, *ompb.ContainerBlock) bool) {
 		for u := range joinUses(tx, table.Blocks.WrittenSince(tx, index), table.References.WrittenSince(tx, index)) {
-			if !u.hasRow {
+			if !u.hasRow { // the block's row is older than the index, or missing
 				u.readRow(tx)
 				if u.Count() > 0 { // an old block, of which only a reference has changed
 					continue

@@ -65,7 +65,8 @@ func (c *call) setContainerState(m *ompb.ContainerInfo, r *ompb.SetContainerStat
 		return nil, ozerr.New(ozerr.InvalidArgument, "unknown container state %d", r.State)
 	}
 	if stage(r.State) > stage(m.State) {
-		m.State, m.ModifiedNs = r.State, c.now()
+		m.State = r.State
+		m.ModifiedNs = c.now()
 		c.putContainer(m)
 	}
 	return containerResponse(m), nil
@@ -82,12 +83,13 @@ func stage(state dnpb.ContainerState) int {
 
 func (c *call) listContainers(r *ompb.ListContainers) (*ompb.Response, error) {
 	list := &ompb.ContainerList{}
-	rows := table.Containers.Scan(c.tx, nil, append(table.U64(r.After), 0))
+	from := append(table.U64(r.After), 0) // the smallest row key after r.After
+	rows := table.Containers.Scan(c.tx, nil, from)
 	list.Containers, list.Truncated = firstRows(rows, page(r.Limit))
 	return &ompb.Response{Result: &ompb.Response_Containers{Containers: list}}, nil
 }
 
-// maxReplicas is the maximum number of nodes of a container. It leaves enough room for replicas
+// maxReplicas is the maximum number of nodes of a container. It also allows for replicas
 // that are being moved.
 const maxReplicas = 64
 

@@ -74,7 +74,8 @@ func copiedMeta(r *ompb.CopyKey, src *ompb.KeyMeta) *ompb.KeyMeta {
 		StorageClass: r.Meta.GetStorageClass(),
 	}
 	if r.ReplaceMetadata {
-		m.Metadata, m.Headers = r.Meta.GetMetadata(), r.Meta.GetHeaders()
+		m.Metadata = r.Meta.GetMetadata()
+		m.Headers = r.Meta.GetHeaders()
 	}
 	if r.ReplaceTags {
 		m.Tags = r.Meta.GetTags()

@@ -12,8 +12,9 @@ import (
 )
 
 func (c *call) registerNode(r *ompb.RegisterNode) (*ompb.Response, error) {
+	const maxDescription = 16 << 10 // bytes, so that the node fits into a row
 	id := r.Node.GetId()
-	if id == "" || proto.Size(r.Node) > 16<<10 {
+	if id == "" || proto.Size(r.Node) > maxDescription {
 		return nil, ozerr.New(ozerr.InvalidArgument, "a node needs an id and a short description")
 	}
 	n := &ompb.NodeInfo{Node: r.Node, RegisteredNs: c.now()}
@@ -51,7 +52,7 @@ func (c *call) setNodeState(r *ompb.SetNodeState) (*ompb.Response, error) {
 	switch n.State() {
 	case ompb.InService:
 		n.OpState = "" // as in a new row
-	case ompb.Decommissioning, ompb.Decommissioned:
+	case ompb.Decommissioning, ompb.Decommissioned: // these states have no deadline
 	case ompb.EnteringMaintenance, ompb.InMaintenance:
 		n.UntilNs = r.UntilNs
 	default:

@@ -12,16 +12,16 @@ import (
 // deleteKeys deletes one key after the other. Once the raft entry has reached MaxMoved, this key
 // and all following ones get UNAVAILABLE; if it is the first key, the whole request does.
 func (c *call) deleteKeys(b *ompb.BucketInfo, r *ompb.DeleteKeys) (*ompb.Response, error) {
-	if len(r.Keys) > 1000 {
+	if len(r.Keys) > 1000 { // S3's limit
 		return nil, ozerr.New(ozerr.InvalidArgument, "%d keys to delete exceed the limit of 1000", len(r.Keys))
 	}
 	var err error
 	out := &ompb.DeleteResults{}
 	for _, d := range r.Keys {
 		result := &ompb.DeleteResult{}
-		c.moved = 0
+		c.moved = 0 // for reserveMoves, each key is a request of its own
 		switch {
-		case errors.Is(err, ozerr.Unavailable): // do not even read the remaining keys
+		case errors.Is(err, ozerr.Unavailable): // the error of the previous key applies to this one too
 		case r.Lifecycle && c.awaitsReplication(b, d):
 			err = ozerr.New(ozerr.PreconditionFailed, "the version has not been replicated yet")
 		case d.VersionId == "":
@@ -75,8 +75,8 @@ func (c *call) deleteKey(b *ompb.BucketInfo, d *ompb.KeyToDelete, r *ompb.Delete
 	return err
 }
 
-// deleteVersion permanently removes one version. If it was the newest, the next older one takes
-// its place. As in AWS, a version that does not exist is not an error.
+// deleteVersion permanently removes one version. If it was the newest, the next older one becomes
+// the newest. As in AWS, a version that does not exist is not an error.
 func (c *call) deleteVersion(b *ompb.BucketInfo, d *ompb.KeyToDelete, r *ompb.DeleteResult) error {
 	if err := checkKey(d.Key); err != nil {
 		return err
@@ -95,7 +95,7 @@ func (c *call) deleteVersion(b *ompb.BucketInfo, d *ompb.KeyToDelete, r *ompb.De
 		}
 		return nil
 	}
-	if err := c.checkPlace(b, d, v); err != nil {
+	if err := c.checkStillDue(b, d, v); err != nil {
 		return err
 	}
 	why := c.cause()
@@ -104,20 +104,31 @@ func (c *call) deleteVersion(b *ompb.BucketInfo, d *ompb.KeyToDelete, r *ompb.De
 	return err
 }
 
-// checkPlace checks the conditions of lifecycle rules about v and its place among the versions of its key.
-func (c *call) checkPlace(b *ompb.BucketInfo, d *ompb.KeyToDelete, v *ompb.KeyInfo) error {
+// checkStillDue checks what a lifecycle rule requires of v and its position among the versions of its key.
+func (c *call) checkStillDue(b *ompb.BucketInfo, d *ompb.KeyToDelete, v *ompb.KeyInfo) error {
 	switch {
 	case d.OnlyNoncurrent && c.isNewest(b, v):
 		return ozerr.New(ozerr.PreconditionFailed, "the version is the newest of its key")
-	case d.OnlyLoneMarker && (!v.DeleteMarker || !c.isNewest(b, v) || c.nextOlder(b, v) != nil):
+	case d.OnlyLoneMarker && !c.isLoneMarker(b, v):
 		return ozerr.New(ozerr.PreconditionFailed, "the version is not a delete marker without older versions")
 	}
 	return checkSerial(d, v)
 }
 
+// isLoneMarker reports whether v is a delete marker, and the only version of its key.
+func (c *call) isLoneMarker(b *ompb.BucketInfo, v *ompb.KeyInfo) bool {
+	if !v.DeleteMarker {
+		return false
+	}
+	return c.isNewest(b, v) && c.nextOlder(b, v) == nil
+}
+
 // checkSerial checks d.IfSerial. The generation alone is ambiguous, because one raft entry can write a key twice.
 func checkSerial(d *ompb.KeyToDelete, v *ompb.KeyInfo) error {
-	if d.IfSerial != 0 && v != nil && v.Serial != d.IfSerial {
+	if d.IfSerial == 0 || v == nil {
+		return nil
+	}
+	if v.Serial != d.IfSerial {
 		return ozerr.New(ozerr.PreconditionFailed, "the key has changed since it was read")
 	}
 	return nil

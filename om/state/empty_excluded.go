@@ -51,19 +51,22 @@ func (e *Emptying) Step(tx *table.Txn, now time.Time) error {
 		e.sweeps = e.sweeps[1:]
 		return tx.Err()
 	}
+	// The removed rows leave no past versions, so no earlier state or snapshot is complete any longer.
 	h := c.history(b)
 	loseStates(h, c.index, c.now())
 	c.putHistory(b.Id, h)
 	c.markIncomplete(b, Snapshots(tx, b.Id))
 	for i, row := range rows {
 		s.from = row
-		c.moved = 0
-		if err := s.remove(c, b, row); errors.Is(err, ozerr.Unavailable) && i > 0 { // see MaxMoved
+		c.moved = 0 // for reserveMoves, each row is a request of its own
+		err := s.remove(c, b, row)
+		if errors.Is(err, ozerr.Unavailable) && i > 0 { // MaxMoved is reached; the next step begins with this row
 			break
-		} else if err != nil {
+		}
+		if err != nil {
 			return cmp.Or(tx.Err(), err)
 		}
-		s.from = append(row, 0)
+		s.from = append(row, 0) // the smallest row key after row
 	}
 	return tx.Err()
 }

@@ -44,10 +44,10 @@ func checkEncryption(b *ompb.BucketInfo, e *ompb.Encryption) error {
 		return nil
 	case e.Kind == "SSE-C" && b.BlocksCustomerKeys:
 		return ozerr.New(ozerr.PermissionDenied, "bucket %q blocks encryption with keys of the customer", b.Name)
-	case e.Kind == "" || e.Chunk < 1 || e.Chunk > maxCipherChunk || e.Overhead > maxCipherOverhead:
+	case e.Kind == "", e.Chunk < 1, e.Chunk > maxCipherChunk, e.Overhead > maxCipherOverhead:
 		return ozerr.New(ozerr.InvalidRequest, "invalid encryption %q with chunks of %d+%d bytes", e.Kind, e.Chunk,
 			e.Overhead)
-	case len(e.Salt) > maxSalt || len(e.WrappedKey) > maxWrappedKey || len(e.Context) > maxCipherContext:
+	case len(e.Salt) > maxSalt, len(e.WrappedKey) > maxWrappedKey, len(e.Context) > maxCipherContext:
 		return ozerr.New(ozerr.InvalidRequest, "the encryption has a key, salt or context that is too long")
 	}
 	return checkShort(e.Kind, e.Algorithm, e.KeyId, e.KeyChecksum, e.CustomerKeyMd5)
@@ -64,9 +64,15 @@ func (u *upload) checkEncryption() error {
 
 // sameDataKey reports whether bytes with these encryptions can be parts of one object.
 func sameDataKey(a, b *ompb.Encryption) bool {
-	return (a == nil) == (b == nil) && a.GetKind() == b.GetKind() &&
-		bytes.Equal(a.GetWrappedKey(), b.GetWrappedKey()) &&
-		a.GetChunk() == b.GetChunk() && a.GetOverhead() == b.GetOverhead()
+	if a == nil || b == nil {
+		return a == b
+	}
+	sameKey := a.Kind == b.Kind && bytes.Equal(a.WrappedKey, b.WrappedKey)
+	return sameKey && sameChunks(a, b)
+}
+
+func sameChunks(a, b *ompb.Encryption) bool {
+	return a.Chunk == b.Chunk && a.Overhead == b.Overhead
 }
 
 // checkSalt checks that a part has a salt if, and only if, its upload is encrypted.
@@ -87,7 +93,7 @@ func copiedEncryption(to *ompb.BucketInfo, r *ompb.CopyKey, src *ompb.Encryption
 		return src, checkEncryption(to, src)
 	case r.SourceCondition.GetIfGeneration() == 0:
 		return nil, ozerr.New(ozerr.InvalidRequest, "a copy with a different key must name the source's generation")
-	case src == nil || e.Chunk != src.Chunk || e.Overhead != src.Overhead || !bytes.Equal(e.Salt, src.Salt):
+	case src == nil, !sameChunks(e, src), !bytes.Equal(e.Salt, src.Salt): // the copy shares the encrypted bytes
 		return nil, ozerr.New(ozerr.InvalidRequest, "the encryption of the copy does not match that of the source")
 	}
 	return e, checkEncryption(to, e)

@@ -1,5 +1,5 @@
-// No limit refuses a request that takes rights away. A thief must not be able to flood the store with such requests, so
-// each of them has to remove something that only a limited request can add again.
+// No limit refuses a request that takes rights away. An attacker must not be able to flood the store with such
+// requests, so each of them has to remove something that only a limited request can add again.
 
 package state
 
@@ -40,6 +40,8 @@ func TakesRightsAway(tx *table.Txn, req *ompb.Request) bool {
 	return err == nil && c.closesIn(b)
 }
 
+// closesIn reports whether the request reduces access to the bucket b or to one of its versions. Removing a rule or a
+// target of replication counts too, because those send the objects elsewhere.
 func (c *call) closesIn(b *ompb.BucketInfo) bool {
 	switch op := c.req.Op.(type) {
 	case *ompb.Request_SetKeyAcl:
@@ -71,18 +73,20 @@ func (c *call) closesVersion(v *ompb.KeyInfo) bool {
 	return false
 }
 
+// closesBucket reports whether a change of a setting reduces access to the bucket.
 func (c *call) closesBucket(b *ompb.BucketInfo, set *ompb.SetBucket) bool {
 	switch set.Change.(type) {
 	case *ompb.SetBucket_Acl, *ompb.SetBucket_NoAcl:
 		return grantsLess(b.Owner, b.Acl, set.GetAcl())
-	case *ompb.SetBucket_ObjectOwnership:
+	case *ompb.SetBucket_ObjectOwnership: // BucketOwnerEnforced turns all ACLs off
 		return set.GetObjectOwnership() == "BucketOwnerEnforced" && b.ObjectOwnership != "BucketOwnerEnforced"
-	case *ompb.SetBucket_PublicAccessBlock: // only the switches that are on take bytes
+	case *ompb.SetBucket_PublicAccessBlock: // protobuf encodes only the switches that are on, so sizes count them
 		return proto.Size(set.GetPublicAccessBlock()) > proto.Size(b.PublicAccessBlock)
 	case *ompb.SetBucket_Document:
 		d := set.GetDocument()
 		old := table.Documents.Get(c.tx, table.DocumentKey(b.Id, d.GetKind()))
 		if d.GetKind() == "policy" && len(d.Content) > 0 {
+			// om does not evaluate policies. One that has lost a principal, an action or a resource has fewer strings.
 			return countStrings(d.Content) < countStrings(old.GetContent())
 		}
 		return old != nil && len(d.GetContent()) == 0
@@ -90,6 +94,7 @@ func (c *call) closesBucket(b *ompb.BucketInfo, set *ompb.SetBucket) bool {
 	return false
 }
 
+// grantsLess reports whether the ACL to has fewer grants to others than the owner than the ACL from.
 func grantsLess(owner string, from, to *ompb.ACL) bool {
 	toOthers := func(acl *ompb.ACL) (n int) {
 		for _, g := range acl.GetGrants() {
@@ -102,12 +107,13 @@ func grantsLess(owner string, from, to *ompb.ACL) bool {
 	return toOthers(to) < toOthers(from)
 }
 
-// reducesIAM reports whether some of the documents get a lower rank, and none gets a higher one.
+// reducesIAM reports whether some of the documents give less access than before, and none gives more; see rankOf.
 func reducesIAM(tx *table.Txn, documents []*ompb.IAMDocument) (reduces bool) {
 	for _, d := range documents {
 		old := rankOf(table.IAM.Get(tx, []byte(d.GetName())))
 		if old == nil && userOfDocument(tx, d.GetName()) != nil { // has the default rights, and no further keys
-			old = []int{0, 0, 1, math.MaxInt}
+			const keys, activeKeys, isEnabled = 0, 0, 1
+			old = []int{keys, activeKeys, isEnabled, math.MaxInt}
 		}
 		order := slices.Compare(rankOf(d), old)
 		if order > 0 {
@@ -118,8 +124,9 @@ func reducesIAM(tx *table.Txn, documents []*ompb.IAMDocument) (reduces bool) {
 	return reduces
 }
 
-// rankOf returns the number of access keys of a document, that of the active ones, 1 unless it is disabled, and the
-// number of its strings. A missing document has the lowest rank, nil.
+// rankOf estimates how much access a document gives, for slices.Compare. The elements, the most important first, are:
+// the number of access keys, the number of active ones, 1 unless the document is disabled, and the number of its JSON
+// strings. A missing document has the lowest rank, nil.
 func rankOf(d *ompb.IAMDocument) []int {
 	if len(d.GetContent()) == 0 {
 		return nil

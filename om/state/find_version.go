@@ -48,7 +48,8 @@ func (c *call) briefCurrent(b *ompb.BucketInfo, key string) *ompb.KeyInfo {
 // a delete marker. Any other id may name a delete marker, and may be written with or without dashes. Latest
 // is set in the result if it is the current version.
 func (c *call) find(b *ompb.BucketInfo, key, id string) *ompb.KeyInfo {
-	if id == "" || (b.Versioning == "" && id == nullVersion) {
+	namesOnlyVersion := b.Versioning == "" && id == nullVersion
+	if id == "" || namesOnlyVersion {
 		return c.current(b, key)
 	}
 	v := c.findExactly(b, key, id)
@@ -58,10 +59,12 @@ func (c *call) find(b *ompb.BucketInfo, key, id string) *ompb.KeyInfo {
 	return c.findExactly(b, key, versionid.Other(id))
 }
 
+// findExactly is like find, but does not try the other spelling of the id.
 func (c *call) findExactly(b *ompb.BucketInfo, key, id string) *ompb.KeyInfo {
 	if cur := table.Keys.Head(c.tx, table.ObjectKey(b.Id, key)); cur != nil && versionName(cur) == id {
 		return c.current(b, key)
 	}
+	// om's own ids contain the order, which names the row. For all other ids, an index has the order.
 	o, found := parseVersionID(id)
 	if !found {
 		o, found = c.storedOrder(table.VersionIDs, table.VersionIDKey(b.Id, key, id))
@@ -109,7 +112,11 @@ func (c *call) newest(b *ompb.BucketInfo, key string) *ompb.KeyInfo {
 
 // isNewest reports whether v, which find returned, is the newest version of its key.
 func (c *call) isNewest(b *ompb.BucketInfo, v *ompb.KeyInfo) bool {
-	return v.Latest || (v.DeleteMarker && c.newest(b, v.Key).SameVersion(v))
+	if v.Latest {
+		return true
+	}
+	// find sets Latest only in the current version, and so never in a delete marker.
+	return v.DeleteMarker && c.newest(b, v.Key).SameVersion(v)
 }
 
 // nextOlder returns the head of the newest version in table.Versions that is older than v, or nil. The search starts

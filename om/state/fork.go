@@ -44,17 +44,17 @@ func (c *call) forkBucket(r *ompb.ForkBucket) (*ompb.Response, error) {
 		ForkedFrom: source.Volume + "/" + source.Name,
 	}
 	if r.LifetimeNs > 0 {
-		own.ExpiresNs = c.latest() + min(r.LifetimeNs, math.MaxInt64-c.latest())
+		own.ExpiresNs = c.latest() + min(r.LifetimeNs, math.MaxInt64-c.latest()) // without an overflow
 	}
 	c.putHistory(b.Id, own)
 	h := c.history(source)
-	pin(h, at)
+	pin(h, at) // keeps that state of the source until the copy is complete
 	c.putHistory(source.Id, h)
 	return response, nil
 }
 
 // checkFork checks that a fork can be created. Its size is not known yet, so the quotas of its volume and
-// its owner must have room for what the source has now.
+// its owner must allow for what the source has now.
 func (c *call) checkFork(source *ompb.BucketInfo, r *ompb.CreateBucket) error {
 	switch {
 	case r == nil || r.ObjectLock:
@@ -76,14 +76,18 @@ func checkCopied(b *ompb.BucketInfo) error {
 
 // inSource reports whether b is a fork to which this key has not been copied yet.
 func (c *call) inSource(b *ompb.BucketInfo, key string) bool {
-	return b.Fork != nil && key > b.Fork.CopiedTo && !table.Inherited.Has(c.tx, table.ObjectKey(b.Id, key))
+	if b.Fork == nil {
+		return false
+	}
+	return key > b.Fork.CopiedTo && !table.Inherited.Has(c.tx, table.ObjectKey(b.Id, key))
 }
 
 // forked converts a version of the source bucket for the fork b. It returns nil if v is nil or the fork's filter
 // excludes v. The serial and the generation are kept, so conditions work the same before and after the key is copied.
 func forked(b *ompb.BucketInfo, v *ompb.KeyInfo) *ompb.KeyInfo {
 	owners := b.Fork.Filter.GetOwners()
-	if v == nil || (len(owners) > 0 && !slices.Contains(owners, v.Owner)) {
+	isFilteredOut := len(owners) > 0 && !slices.Contains(owners, v.GetOwner())
+	if v == nil || isFilteredOut {
 		return nil
 	}
 	v.Owner = b.Owner
@@ -100,7 +104,7 @@ func forked(b *ompb.BucketInfo, v *ompb.KeyInfo) *ompb.KeyInfo {
 		v.Meta.Tags = nil
 		v.LabelChanges = nil
 	}
-	for _, change := range v.LabelChanges {
+	for _, change := range v.LabelChanges { // a fork gets no ACLs, not even former ones
 		change.Before = &ompb.Labels{Tags: change.Before.GetTags()}
 	}
 	return v
@@ -121,12 +125,14 @@ func (c *call) inherit(b *ompb.BucketInfo, key string) error {
 
 // copyToFork stores a version of the source bucket in the fork b, unless the fork's filter excludes the version.
 func (c *call) copyToFork(b *ompb.BucketInfo, v *ompb.KeyInfo) error {
-	if v = forked(b, v); v == nil {
+	v = forked(b, v)
+	if v == nil {
 		return nil
 	}
 	return c.change(b, byFork, edit{new: v})
 }
 
+// copyFork copies the next page of keys from the source to a fork, and ends the copy after the last page.
 func (c *call) copyFork(r *ompb.CopyFork) (*ompb.Response, error) {
 	b, err := c.bucket(r.Ref, "")
 	if err != nil || b.Fork == nil {
@@ -134,11 +140,13 @@ func (c *call) copyFork(r *ompb.CopyFork) (*ompb.Response, error) {
 	}
 	from := table.ObjectKey(b.Id, b.Fork.CopiedTo)
 	end := table.U64(b.Id + 1)
-	if c.copyPage(b, page(r.Limit)) {
+	isComplete := c.copyPage(b, page(r.Limit))
+	if isComplete {
 		c.endFork(b)
 	} else {
 		end = table.ObjectKey(b.Id, afterName(b.Fork.CopiedTo))
 	}
+	// table.Inherited marks the keys that were copied ahead of their turn. For this page, CopiedTo now says so.
 	for _, row := range rowsBefore(table.Inherited.Scan(c.tx, table.U64(b.Id), from), end, math.MaxInt) {
 		table.Inherited.Delete(c.tx, row)
 	}
@@ -157,9 +165,12 @@ func (c *call) copyPage(b *ompb.BucketInfo, limit int) bool {
 		if key == "" {
 			return true
 		}
-		c.moved = 0
-		if v := w.take(key); v != nil && c.inSource(b, key) && c.copyToFork(b, v) != nil {
-			return false
+		c.moved = 0 // for reserveMoves, each key is a request of its own
+		v := w.take(key)
+		if v != nil && c.inSource(b, key) {
+			if err := c.copyToFork(b, v); err != nil { // MaxMoved is reached; the next page begins with this key
+				return false
+			}
 		}
 		f.CopiedTo = key
 	}

@@ -13,8 +13,11 @@ func (c *call) getKey(b *ompb.BucketInfo, r *ompb.GetKey) (*ompb.Response, error
 	var err error
 	if r.At != nil {
 		result.Key, err = c.objectAt(b, r.Key, r.VersionId, r.At)
-	} else if result.Key = c.requested(b, r); result.Key == nil {
-		err = noVersion(r.Key, r.VersionId)
+	} else {
+		result.Key = c.requested(b, r)
+		if result.Key == nil {
+			err = noVersion(r.Key, r.VersionId)
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -40,7 +43,7 @@ func (c *call) requested(b *ompb.BucketInfo, r *ompb.GetKey) (k *ompb.KeyInfo) {
 		k = c.find(b, r.Key, r.VersionId)
 	}
 	if k == nil && r.VersionId == "" {
-		return c.newest(b, r.Key)
+		return c.newest(b, r.Key) // the delete marker that hides the key, if there is one
 	}
 	return k
 }

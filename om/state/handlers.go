@@ -44,7 +44,7 @@ var changes = newHandlers(
 	handle((*call).configureHistory),
 	handle((*call).noteRoutine),
 	handle((*call).expireHistory),
-	handle((*call).expireMoments),
+	handle((*call).expirePointsInTime),
 	handle((*call).purgeHistory),
 	inBucket((*call).restoreKeys),
 	handle((*call).undeleteBucket),

@@ -71,6 +71,8 @@ func (c *call) keepsHistory(b *ompb.BucketInfo) bool {
 	return c.windowOpen(h) || len(h.Pins) > 0
 }
 
+// setWindow sets the undo window of a bucket. A negative ns selects the default of the store. With protect, setWindow
+// refuses a shorter window.
 func (c *call) setWindow(b *ompb.BucketInfo, ns int64, protect bool) error {
 	if ns > int64(MaxWindow) {
 		return ozerr.New(ozerr.InvalidArgument, "the undo window cannot be longer than 366 days")
@@ -116,6 +118,7 @@ func (c *call) historyInfo(b *ompb.BucketInfo) *ompb.HistoryInfo {
 // loseStates records that the states before a removal at this raft index and time are incomplete.
 func loseStates(h *ompb.BucketHistory, index uint64, ns int64) {
 	if index > h.OldestIndex {
-		h.OldestIndex, h.OldestNs = index, nextSecond(ns)
+		h.OldestIndex = index
+		h.OldestNs = nextSecond(ns)
 	}
 }

@@ -55,12 +55,14 @@ func (c *call) changeIAM(r *ompb.ChangeIAM) (*ompb.Response, error) {
 // ChangesOnlyRights reports whether a request revokes a secret, or changes IAM without adding a document or a key.
 func ChangesOnlyRights(tx *table.Txn, req *ompb.Request) bool {
 	if u := req.GetSetUser(); u != nil {
-		return u.SealedSecret != nil && len(u.SealedSecret) == 0 && table.Users.Has(tx, []byte(u.Name))
+		return revokesSecret(u) && table.Users.Has(tx, []byte(u.Name))
 	}
 	adds := func(d *ompb.IAMDocument) bool {
 		old := table.IAM.Get(tx, []byte(d.GetName()))
 		isUser := userOfDocument(tx, d.GetName()) != nil
-		return (old == nil && !isUser && len(d.GetContent()) > 0) || len(d.GetKeys()) > len(old.GetKeys())
+		exists := old != nil || isUser
+		createsDocument := !exists && len(d.GetContent()) > 0
+		return createsDocument || len(d.GetKeys()) > len(old.GetKeys())
 	}
 	return req.GetChangeIam() != nil && !slices.ContainsFunc(req.GetChangeIam().Documents, adds)
 }
@@ -81,30 +83,41 @@ func (c *call) checkIAM(documents []*ompb.IAMDocument) error {
 			len(documents), maxIAMChanges)
 	}
 	changed := map[string]bool{}
-	seen := map[string]bool{}
 	for _, d := range documents {
 		kind, name, ok := strings.Cut(d.GetName(), "/")
+		isOfUser := kind+"/" == userDocument
+		mayHaveKeys := isOfUser && len(d.GetContent()) > 0
 		switch {
-		case !ok || kind == "" || name == "" || len(d.Name) > maxIAMName || !validText(d.Name):
+		case !ok, kind == "", name == "", len(d.Name) > maxIAMName, !validText(d.Name):
 			return ozerr.New(ozerr.InvalidArgument, "%.40q is not the name of an IAM document", d.GetName())
-		case kind+"/" == userDocument &&
-			(!validIAMName(name) || reserved(name)):
+		case isOfUser && !validIAMName(name),
+			isOfUser && reserved(name):
 			return ozerr.New(ozerr.InvalidArgument, "%.40q is not a user name", name)
 		case len(d.Content) > maxIAMContent:
 			return ozerr.New(ozerr.InvalidArgument, "an IAM document of %d bytes, at most %d",
 				len(d.Content), maxIAMContent)
 		case changed[d.Name]:
 			return ozerr.New(ozerr.InvalidArgument, "%s is in the request twice", d.Name)
-		case len(d.Keys) > maxAccessKeys || (len(d.Keys) > 0 && (kind+"/" != userDocument || len(d.Content) == 0)):
+		case len(d.Keys) > maxAccessKeys, len(d.Keys) > 0 && !mayHaveKeys:
 			return ozerr.New(ozerr.InvalidArgument, "%s cannot have %d access keys", d.Name, len(d.Keys))
 		}
 		changed[d.Name] = true
 	}
+	return c.checkAccessKeys(documents, changed)
+}
+
+// checkAccessKeys returns an error if an access key of the documents is invalid or not unique. changed has the names of
+// the documents. Keys may move between those, as when a user is renamed.
+func (c *call) checkAccessKeys(documents []*ompb.IAMDocument, changed map[string]bool) error {
+	seen := map[string]bool{}
 	for _, d := range documents {
 		for _, k := range d.Keys {
 			document, _ := table.UserNames.Get(c.tx, []byte(byAccessKey+k.GetId()))
-			taken := table.Users.Has(c.tx, []byte(k.GetId())) || (len(document) > 0 && !changed[string(document)])
-			if !validIAMName(k.GetId()) || len(k.SealedSecret) > maxSealed || taken || seen[k.Id] {
+			inOtherDocument := len(document) > 0 && !changed[string(document)]
+			taken := table.Users.Has(c.tx, []byte(k.GetId())) || inOtherDocument // a user's name is an access key too
+			unique := !taken && !seen[k.GetId()]
+			valid := validIAMName(k.GetId()) && len(k.SealedSecret) <= maxSealed
+			if !valid || !unique {
 				return ozerr.New(ozerr.UserAlreadyExists, "the access key %.40q is not valid or exists", k.GetId())
 			}
 			seen[k.Id] = true
@@ -140,6 +153,7 @@ func (c *call) deleteIAM(head *ompb.IAMHead, name string) {
 	table.IAM.Delete(c.tx, []byte(name))
 	head.Deletions = append(head.Deletions, &ompb.IAMDeletion{Name: name, Version: head.Version})
 	if n := len(head.Deletions) - maxIAMDeletions; n > 0 {
+		// A gateway that has not seen this version yet gets all documents instead of the deletions, see getIAM.
 		head.Forgotten = head.Deletions[n-1].Version
 		head.Deletions = head.Deletions[n:]
 	}
@@ -158,9 +172,11 @@ func userOfDocument(tx *table.Txn, name string) *ompb.UserInfo {
 // it returns all documents.
 func (c *call) getIAM(r *ompb.GetIAM) (*ompb.Response, error) {
 	head := table.IAMHead.GetOrEmpty(c.tx, nil)
+	changesAreKnown := head.Forgotten <= r.After && r.After <= head.Version
 	response := &ompb.IAMState{
-		Version: head.Version, Recovery: Recovery(c.tx), Complete: r.After == 0 || r.After < head.Forgotten ||
-			r.After > head.Version,
+		Version:  head.Version,
+		Recovery: Recovery(c.tx),
+		Complete: r.After == 0 || !changesAreKnown,
 	}
 	resp := &ompb.Response{Result: &ompb.Response_Iam{Iam: response}}
 	if r.After == head.Version {
@@ -176,7 +192,8 @@ func (c *call) getIAM(r *ompb.GetIAM) (*ompb.Response, error) {
 		if !response.Complete && d.Version <= r.After {
 			continue
 		}
-		if size += proto.Size(d); size > iamPage && len(response.Documents) > 0 {
+		size += proto.Size(d)
+		if size > iamPage && len(response.Documents) > 0 {
 			response.Next = d.Name
 			break
 		}

@@ -22,7 +22,9 @@ func iamHistoryRows() []byte { return table.VersionsKey(0, "IAM") }
 func (c *call) noteDocuments(documents ...*ompb.IAMDocument) {
 	for _, d := range documents {
 		old := table.IAM.Get(c.tx, []byte(d.Name))
-		if !c.req.HasSigner() && !c.req.UndoesSetting && len(d.Content) > 0 && len(d.Keys) == len(old.GetKeys()) {
+		hasAuthor := c.req.HasSigner() || c.req.UndoesSetting
+		keepsKeys := len(d.Content) > 0 && len(d.Keys) == len(old.GetKeys())
+		if !hasAuthor && keepsKeys {
 			continue
 		}
 		change := &ompb.IAMChange{Before: documentForHistory(d.Name, old), After: documentForHistory(d.Name, d)}

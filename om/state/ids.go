@@ -51,7 +51,8 @@ func (c *call) reserveIDs(r *ompb.ReserveIDs) (*ompb.Response, error) {
 	if !slices.Contains(reservedIDs(), r.Kind) {
 		return nil, ozerr.New(ozerr.InvalidArgument, "unknown kind of ids %q", r.Kind)
 	}
-	if r.Count == 0 || r.Count > 1<<32 || r.Skip > 1<<48 {
+	tooMany := r.Count > 1<<32 || r.Skip > 1<<48 // one request must not use up the 64 bits of the counter
+	if r.Count == 0 || tooMany {
 		return nil, ozerr.New(ozerr.InvalidArgument, "cannot reserve %d ids", r.Count)
 	}
 	from := c.nextIDs(r.Kind, r.Skip+r.Count) + r.Skip

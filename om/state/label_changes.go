@@ -20,22 +20,32 @@ const (
 
 func labelsOf(v *ompb.KeyInfo) *ompb.Labels { return &ompb.Labels{Acl: v.Acl, Tags: v.Meta.GetTags()} }
 
-// noteLabels records in the new version of an edit who has chosen its labels.
+// noteLabels records in the new version of an edit who has chosen its labels: its ACL and its tags.
 func (c *call) noteLabels(why cause, e *edit) {
-	switch v := e.new; {
-	case v == nil || why.inherits:
-	case e.inPlace():
+	v := e.new
+	if v == nil || why.inherits {
+		return
+	}
+	if e.inPlace() {
 		c.addLabelChange(v, labelsOf(e.old), nil)
-	case v.Acl == nil && len(v.Meta.GetTags()) == 0:
-	case v.AddedIndex == 0: // not a renamed or restored version, which keeps its labels
+		return
+	}
+	hasLabels := v.Acl != nil || len(v.Meta.GetTags()) > 0
+	isNew := v.AddedIndex == 0 // a renamed or restored version keeps its labels, and their authors
+	if hasLabels && isNew {
 		c.addLabelChange(v, &ompb.Labels{}, e.lockedBy)
 	}
 }
 
-// addLabelChange extends the list of v, unless its labels are still those of before. The author is the sender of the
-// request if chosenBy is nil.
+// addLabelChange records in v who has changed its ACL or its tags, if they differ from before. The author is the
+// sender of the request if chosenBy is nil.
 func (c *call) addLabelChange(v *ompb.KeyInfo, before *ompb.Labels, chosenBy *ompb.Author) {
-	if proto.Equal(before, labelsOf(v)) || (len(v.LabelChanges) == 0 && !c.mayBeSuspect()) || !c.recordsAuthors() {
+	if proto.Equal(before, labelsOf(v)) {
+		return
+	}
+	// A change with the admin key matters only if it follows a change that may be an attacker's.
+	matters := len(v.LabelChanges) > 0 || c.mayBeSuspect()
+	if !matters || !c.recordsAuthors() {
 		return
 	}
 	by := &ompb.Author{User: c.actor(), AccessKey: c.req.AccessKey, DateNs: c.latest()}
@@ -44,7 +54,8 @@ func (c *call) addLabelChange(v *ompb.KeyInfo, before *ompb.Labels, chosenBy *om
 		by.AccessKey = chosenBy.AccessKey
 	}
 	if len(v.LabelChanges) == maxLabelChanges {
-		if lastAuthor(v.LabelChanges[0]).DateNs >= c.earliest()-int64(Guarded) {
+		oldestIsRecent := lastAuthor(v.LabelChanges[0]).DateNs >= c.earliest()-int64(Guarded)
+		if oldestIsRecent { // a flood of changes must not displace a change of the last day
 			mergeLabelChange(v.LabelChanges[maxLabelChanges-1], by)
 			return
 		}
@@ -55,6 +66,7 @@ func (c *call) addLabelChange(v *ompb.KeyInfo, before *ompb.Labels, chosenBy *om
 
 func lastAuthor(change *ompb.LabelChange) *ompb.Author { return change.By[len(change.By)-1] }
 
+// mergeLabelChange makes by the last author of a change. Each author is listed once, up to maxLabelAuthors.
 func mergeLabelChange(change *ompb.LabelChange, by *ompb.Author) {
 	others := slices.DeleteFunc(change.By, func(a *ompb.Author) bool {
 		return a.User == by.User && a.AccessKey == by.AccessKey
@@ -64,7 +76,7 @@ func mergeLabelChange(change *ompb.LabelChange, by *ompb.Author) {
 }
 
 func isSuspectChange(change *ompb.LabelChange, suspects ompb.Suspects) bool {
-	if len(change.By) == maxLabelAuthors {
+	if len(change.By) == maxLabelAuthors { // authors may have been dropped, so any suspect of that time counts
 		return slices.ContainsFunc(suspects, func(s *ompb.Suspect) bool {
 			return s.FromNs <= lastAuthor(change).DateNs
 		})

@@ -25,7 +25,7 @@ const (
 func (c *call) load(rows table.KeyTable, row []byte, at uint64) *ompb.KeyInfo {
 	if c.req.GetGetKey().GetPaged() {
 		switch v := rows.Outline(c.tx, row); {
-		case v.GetLayout() == nil:
+		case v.GetLayout() == nil: // the lists are short, so v has them already
 			return withoutAppends(v, at)
 		case FeatureLevel(c.tx) >= layoutLevel:
 			c.measureLayout(v, at)
@@ -37,10 +37,14 @@ func (c *call) load(rows table.KeyTable, row []byte, at uint64) *ompb.KeyInfo {
 
 // measureLayout truncates v to its content at a raft index, and completes its layout.
 func (c *call) measureLayout(v *ompb.KeyInfo, at uint64) {
-	l, parts := v.Layout, table.LayoutParts(c.tx, v.Layout, v.Appends != nil)
+	l := v.Layout
+	parts := table.LayoutParts(c.tx, v.Layout, v.Appends != nil)
 	count := func(number uint32, size uint64) {
-		l.Parts, l.LastPart, l.StoredSize = l.Parts+1, number, l.StoredSize+storedSize(v.Encryption, size)
+		l.Parts++
+		l.LastPart = number
+		l.StoredSize += storedSize(v.Encryption, size)
 	}
+	// Each append raises the generation to its raft index.
 	truncated := v.CurrentSince <= at && at < v.Generation
 	if truncated { // the earlier checksums follow from those of the parts
 		for p := range parts {
@@ -58,7 +62,7 @@ func (c *call) measureLayout(v *ompb.KeyInfo, at uint64) {
 	if l.Parts == 0 {
 		l.StoredSize = storedSize(v.Encryption, v.Size)
 	}
-	if truncated { // withoutAppends has seen no blocks
+	if truncated { // v has no blocks here, so withoutAppends could not subtract the metadata of the appended ones
 		v.MetadataBytes -= min(v.MetadataBytes, uint64(listBytes(v.Key, c.laterBlocks(l), 0)))
 	}
 	l.FirstBlock = c.firstBlock(l)
@@ -68,7 +72,8 @@ func (c *call) measureLayout(v *ompb.KeyInfo, at uint64) {
 func (c *call) laterBlocks(l *ompb.Layout) (n int) {
 	var end uint64
 	for _, b := range table.LayoutBlocks(c.tx, l, 0) {
-		if end += b.Length(); end > l.StoredSize {
+		end += b.Length()
+		if end > l.StoredSize {
 			n++
 		}
 	}
@@ -90,6 +95,8 @@ func (c *call) checkLayout(l *ompb.Layout) error {
 	return nil
 }
 
+// getLayoutBlocks returns a page of the blocks that hold the stored bytes from r.From to r.To. The page's Resume names
+// the last body row that was read, so that the next request need not start at the first row.
 func (c *call) getLayoutBlocks(r *ompb.GetLayoutBlocks) (*ompb.Response, error) {
 	if err := c.checkLayout(r.Layout); err != nil {
 		return nil, err
@@ -104,7 +111,8 @@ func (c *call) getLayoutBlocks(r *ompb.GetLayoutBlocks) (*ompb.Response, error) 
 			page.Resume.Row = row
 			page.Resume.Offset = offset
 		}
-		if offset += b.Length(); offset <= r.From {
+		offset += b.Length()
+		if offset <= r.From { // the block ends before the range
 			page.Offset = offset
 		} else {
 			page.Blocks = append(page.Blocks, b.Decode(c.tx))
@@ -114,6 +122,7 @@ func (c *call) getLayoutBlocks(r *ompb.GetLayoutBlocks) (*ompb.Response, error) 
 	return &ompb.Response{Result: &ompb.Response_BlockPage{BlockPage: page}}, nil
 }
 
+// getLayoutParts returns a page of the parts that r selects, with the offset of the first one in the object.
 func (c *call) getLayoutParts(r *ompb.GetLayoutParts) (*ompb.Response, error) {
 	if err := c.checkLayout(r.Layout); err != nil {
 		return nil, err
@@ -121,7 +130,8 @@ func (c *call) getLayoutParts(r *ompb.GetLayoutParts) (*ompb.Response, error) {
 	page := &ompb.PartPage{}
 	limit := int(min(r.Limit, partsPerPage))
 	var offset uint64
-	for p := range table.LayoutParts(c.tx, r.Layout, true) {
+	const mayHaveAppends = true
+	for p := range table.LayoutParts(c.tx, r.Layout, mayHaveAppends) {
 		number := p.Number()
 		size := p.Size()
 		switch selected := r.Selects(number, offset, size); {
@@ -131,12 +141,12 @@ func (c *call) getLayoutParts(r *ompb.GetLayoutParts) (*ompb.Response, error) {
 			part := p.Decode(c.tx)
 			part.Before = nil
 			page.Parts = append(page.Parts, part)
-		case len(page.Parts) == 0:
+		case len(page.Parts) == 0: // the part lies before the page
 			page.Offset += size
 			page.StoredOffset += storedSize(r.Encryption, size)
 		}
 		offset += size
-		if page.Truncated || number >= r.Layout.LastPart {
+		if page.Truncated || number >= r.Layout.LastPart { // later parts were appended after the state that is read
 			break
 		}
 	}
@@ -145,11 +155,12 @@ func (c *call) getLayoutParts(r *ompb.GetLayoutParts) (*ompb.Response, error) {
 
 // freeLayout leaves the layout of a removed version to its readers. l is nil if the version had no body rows.
 func (c *call) freeLayout(l *ompb.Layout) {
-	switch {
-	case l == nil:
-	case FeatureLevel(c.tx) < layoutLevel:
+	if l == nil {
+		return
+	}
+	if FeatureLevel(c.tx) < layoutLevel { // at this level, nobody reads in pages
 		table.DeleteLayout(c.tx, l)
-	default:
+	} else {
 		table.FreedLayouts.Put(c.tx, table.LayoutKey(l), &ompb.FreedLayout{Layout: l, FreedNs: c.now()})
 	}
 }

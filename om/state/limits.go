@@ -68,7 +68,7 @@ func checkDigests(etag string, sums []*ompb.Checksum) error {
 		return ozerr.New(ozerr.InvalidArgument, "%d checksums exceed the limit of %d", len(sums), maxChecksums)
 	}
 	for _, s := range sums {
-		if len(s.Algorithm) > maxAlgorithm || len(s.Type) > maxAlgorithm || len(s.Value) > maxDigest {
+		if max(len(s.Algorithm), len(s.Type)) > maxAlgorithm || len(s.Value) > maxDigest {
 			return ozerr.New(ozerr.InvalidArgument, "checksum of %d bytes exceeds the limit of %d",
 				len(s.Value), maxDigest)
 		}
@@ -81,7 +81,8 @@ func checkDigests(etag string, sums []*ompb.Checksum) error {
 func errorResponse(err error) *commonpb.Error {
 	e := ozerr.ToProto(err)
 	if e != nil {
-		e.Message, e.Detail = short(e.Message), short(e.Detail)
+		e.Message = short(e.Message)
+		e.Detail = short(e.Detail)
 	}
 	return e
 }

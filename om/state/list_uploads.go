@@ -47,7 +47,9 @@ func (c *call) listUploads(b *ompb.BucketInfo, r *ompb.ListUploads) (*ompb.Respo
 func firstUpload(bucket uint64, r *ompb.ListUploads) []byte {
 	start := listingStart(r.AfterKey, r.Prefix, r.Delimiter)
 	id, err := hex.DecodeString(r.AfterUploadId)
-	if err != nil || len(id) == 0 || start == afterPrefix(r.AfterKey) {
+	hasID := err == nil && len(id) > 0
+	skipsCommonPrefix := start == afterPrefix(r.AfterKey)
+	if !hasID || skipsCommonPrefix {
 		return table.NamePrefix(bucket, start)
 	}
 	return append(table.UploadKey(bucket, r.AfterKey, id), 0)

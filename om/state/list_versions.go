@@ -40,7 +40,8 @@ func (w *versionWalk) seekKey(name string) {
 // current one in the meantime.
 func (w *versionWalk) seekOlder(key string, o order) {
 	w.seekKey(key)
-	if w.inKeys && table.Keys.Name(w.keys) == key && !orderOf(table.Keys.DecodeHead(w.keys)).older(o) {
+	hasCurrent := w.inKeys && table.Keys.Name(w.keys) == key
+	if hasCurrent && !orderOf(table.Keys.DecodeHead(w.keys)).older(o) {
 		w.inKeys = w.keys.Next()
 	}
 	w.inOlder = w.older.Seek(append(versionRow(w.bucket, key, o), 0))
@@ -59,26 +60,29 @@ func (w *versionWalk) key() string {
 
 // current reports whether the next version is a current one.
 func (w *versionWalk) current() bool {
-	return w.inKeys && (!w.inOlder || table.Keys.Name(w.keys) <= table.Versions.Name(w.older))
+	if !w.inKeys {
+		return false
+	}
+	return !w.inOlder || table.Keys.Name(w.keys) <= table.Versions.Name(w.older)
 }
 
 // take returns the next version and advances.
 func (w *versionWalk) take() (v *ompb.KeyInfo) {
 	from := table.Keys
 	it := w.keys
-	in := &w.inKeys
+	atRow := &w.inKeys
 	if !w.current() {
 		from = table.Versions
 		it = w.older
-		in = &w.inOlder
+		atRow = &w.inOlder
 	}
 	if w.metadata {
 		v = from.DecodeMeta(it)
 	} else {
 		v = from.DecodeHead(it)
 	}
-	*in = it.Next()
-	v.Latest = v.Key != w.last
+	*atRow = it.Next()
+	v.Latest = v.Key != w.last // the versions of a key come newest first
 	w.last = v.Key
 	return v
 }
@@ -114,7 +118,8 @@ func (c *call) listVersions(b *ompb.BucketInfo, r *ompb.ListVersions) (*ompb.Res
 		v := w.take()
 		list.Versions = append(list.Versions, v)
 		limit.count(v.Meta, v.Acl)
-		list.NextKey, list.NextVersion = key, versionName(v)
+		list.NextKey = key
+		list.NextVersion = versionName(v)
 	}
 	if !list.Truncated {
 		list.NextKey = ""
@@ -127,7 +132,8 @@ func (c *call) listVersions(b *ompb.BucketInfo, r *ompb.ListVersions) (*ompb.Res
 // because clients delete what they have listed. The order of a removed null version, or of one
 // with an id of another store, is unknown, so the listing then starts with all versions of the key.
 func (w *versionWalk) startInKey(key, id string) error {
-	if key == "" || (id != nullVersion && !isVersionID(id)) {
+	validID := id == nullVersion || isVersionID(id)
+	if key == "" || !validID {
 		return ozerr.New(ozerr.InvalidArgument, "invalid version id %.40q of key %.40q to continue from", id, key)
 	}
 	o, known := parseVersionID(id)

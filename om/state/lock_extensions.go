@@ -14,7 +14,7 @@ const (
 	extensionGap = 2 * time.Hour
 )
 
-// forgetExtension makes room among the lock changes of v, so that an access key can extend a retention as often as it
+// forgetExtension drops one of the lock changes of v, so that an access key can extend a retention as often as it
 // likes. Of the key's extensions that the key has extended again, it forgets the one whose neighbours are closest in
 // time. A flood of extensions therefore displaces only its own entries.
 //
@@ -22,13 +22,15 @@ const (
 // retention that was set at most extensionGap earlier.
 func forgetExtension(v *ompb.KeyInfo, user, accessKey string) {
 	own := slices.DeleteFunc(slices.Clone(v.LockChanges), func(change *ompb.LockChange) bool {
-		return change.LegalHold != nil || change.By.GetUser() != user || change.By.GetAccessKey() != accessKey
+		isOfKey := change.By.GetUser() == user && change.By.GetAccessKey() == accessKey
+		return change.LegalHold != nil || !isOfKey
 	})
 	var forgotten *ompb.LockChange
 	shortest := extensionGap
 	for i := 1; i+1 < len(own); i++ {
 		gap := time.Duration(own[i+1].By.GetTimeNs() - own[i-1].By.GetTimeNs()).Abs()
-		if gap <= shortest && extends(own[i], own[i-1]) && extends(own[i+1], own[i]) {
+		isIntermediate := extends(own[i], own[i-1]) && extends(own[i+1], own[i])
+		if isIntermediate && gap <= shortest {
 			forgotten = own[i]
 			shortest = gap
 		}
@@ -40,5 +42,9 @@ func forgetExtension(v *ompb.KeyInfo, user, accessKey string) {
 func extends(change, earlier *ompb.LockChange) bool {
 	from := earlier.Retention
 	to := change.Retention
-	return from != nil && len(change.DefaultAt) == 0 && to.GetMode() == from.Mode && to.GetUntilNs() >= from.UntilNs
+	comesFromDefault := len(change.DefaultAt) > 0
+	if from == nil || comesFromDefault {
+		return false
+	}
+	return to.GetMode() == from.Mode && to.GetUntilNs() >= from.UntilNs
 }

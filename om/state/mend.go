@@ -29,6 +29,7 @@ func (c *call) recordCheck(r *ompb.RecordCheck) (*ompb.Response, error) {
 	return nil, nil
 }
 
+// mend corrects the derived rows that a check of the store has found to be wrong.
 func (c *call) mend(r *ompb.Mend) (*ompb.Response, error) {
 	holders := &References{c: c, buckets: AllBuckets(c.tx)}
 	for _, m := range r.Blocks {
@@ -48,6 +49,8 @@ func (c *call) mend(r *ompb.Mend) (*ompb.Response, error) {
 	return nil, nil
 }
 
+// mendBlock restores the references of the versions and parts that still have a block. If the block is then in use, it
+// leaves the queue of deletions.
 func (c *call) mendBlock(holders *References, m *ompb.BlockMend) {
 	id := blockID{m.Id.GetContainer(), m.Id.GetLocal()}
 	for _, name := range m.References {
@@ -69,11 +72,11 @@ func (c *call) mendBlock(holders *References, m *ompb.BlockMend) {
 // blocksOf returns the blocks of the version or part that a reference names, or nil if there is no such row.
 func (r *References) blocksOf(name reference) []*commonpb.Block {
 	switch {
-	case len(name) < 1+8+positionSize:
+	case len(name) < referenceHead+positionSize: // too short for any kind of reference
 		return nil
 	case name[0] == partReferenceKind:
 		return table.Parts.Get(r.c.tx, name[1:]).GetBlocks()
-	case name[0] == versionReferenceKind && len(name) < 1+8+orderSize:
+	case name[0] == versionReferenceKind && len(name) < referenceHead+orderSize:
 		return nil
 	}
 	_, v := r.version(name)
@@ -84,6 +87,7 @@ func (r *References) blocksOf(name reference) []*commonpb.Block {
 func (c *call) mendCounter(m *ompb.CounterMend) {
 	switch row := m.Row.(type) {
 	case *ompb.CounterMend_Usage:
+		// An "m" before the row key says that the bytes are those of the metadata.
 		if name, ofMetadata := bytes.CutPrefix(row.Usage, []byte("m")); ofMetadata {
 			c.addUsage(name, amount{metadata: m.Bytes})
 		} else {
@@ -95,8 +99,8 @@ func (c *call) mendCounter(m *ompb.CounterMend) {
 		}
 	case *ompb.CounterMend_History:
 		if h := table.Histories.Get(c.tx, table.U64(row.History)); h != nil {
-			h.Objects = h.Objects + uint64(m.Objects)
-			h.Bytes = h.Bytes + uint64(m.Bytes)
+			h.Objects += uint64(m.Objects)
+			h.Bytes += uint64(m.Bytes)
 			c.putOrForget(row.History, h)
 		}
 	}

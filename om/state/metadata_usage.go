@@ -20,8 +20,8 @@ const (
 	// refused, and must be refused again in a replay.
 	closingLevel = 3
 
-	// metadataAllowance is how many bytes of metadata are allowed in addition to a quota, so that a small quota has
-	// room for tens of thousands of empty objects.
+	// metadataAllowance is how many bytes of metadata are allowed in addition to a quota, so that a small quota still
+	// allows tens of thousands of empty objects.
 	metadataAllowance = 16 << 20
 
 	rowBytes   = 150 // of a version, an upload or a part, without what clients can make longer
@@ -54,13 +54,17 @@ func listBytes(key string, blocks, parts int) int {
 
 // estimateMetadata sets MetadataBytes in the new version of an edit.
 func (c *call) estimateMetadata(why cause, e *edit) {
-	if e.new == nil || why.inherits || !c.countsMetadata() { // clients of a fork already see the source's value
+	if why.inherits { // clients of a fork already see the source's value
+		return
+	}
+	if e.new == nil || !c.countsMetadata() {
 		return
 	}
 	key := e.key()
 	size := descriptionBytes(key, e.new) + formerLabelBytes(e.new)
-	if e.inPlace() { // the version may have been read without its lists
-		size += max(int(e.old.MetadataBytes)-descriptionBytes(key, e.old)-formerLabelBytes(e.old), 0)
+	if e.inPlace() { // the version may have been read without its blocks and parts, so the old estimate stands in
+		oldLists := int(e.old.MetadataBytes) - descriptionBytes(key, e.old) - formerLabelBytes(e.old)
+		size += max(oldLists, 0)
 		size += listBytes(key, len(e.appended.GetBlocks()), len(e.appended.GetParts()))
 	} else {
 		size += listBytes(key, len(e.new.Blocks), len(e.new.Parts))

@@ -21,10 +21,12 @@ func retains(r *ompb.Retention, now int64) bool { return r.GetMode() != "" && r.
 
 // locked returns an error if v must not be removed now. v may be nil.
 func locked(v *ompb.KeyInfo, now int64, bypass bool) error {
-	switch r := v.GetRetention(); {
+	r := v.GetRetention()
+	isBypassed := bypass && r.GetMode() == governance
+	switch {
 	case v.GetLegalHold():
 		return ozerr.New(ozerr.KeyLocked, "the version is under legal hold")
-	case retains(r, now) && (r.Mode != governance || !bypass):
+	case retains(r, now) && !isBypassed:
 		return ozerr.New(ozerr.KeyLocked, "the version is locked in %s mode until %s", r.Mode, formatNS(r.UntilNs))
 	}
 	return nil
@@ -32,11 +34,10 @@ func locked(v *ompb.KeyInfo, now int64, bypass bool) error {
 
 // checkRetention checks a requested retention. nil, or an empty mode, means no retention.
 func checkRetention(r *ompb.Retention, now int64) error {
-	switch r.GetMode() {
-	case "":
+	if r.GetMode() == "" {
 		return nil
-	case governance, compliance:
-	default:
+	}
+	if r.Mode != governance && r.Mode != compliance {
 		return ozerr.New(ozerr.InvalidArgument, "invalid retention mode %.40q", r.Mode)
 	}
 	if r.UntilNs <= now {
@@ -47,7 +48,8 @@ func checkRetention(r *ompb.Retention, now int64) error {
 
 // checkProtection checks the retention, legal hold and ACL of a new version.
 func (c *call) checkProtection(b *ompb.BucketInfo, acl *ompb.ACL, retention *ompb.Retention, legalHold bool) error {
-	if b.ObjectLock == nil && (retention.GetMode() != "" || legalHold) {
+	wantsLock := retention.GetMode() != "" || legalHold
+	if wantsLock && b.ObjectLock == nil {
 		return ozerr.New(ozerr.NoObjectLock, "bucket %s has no object lock", b.Name)
 	}
 	return cmp.Or(checkRetention(retention, c.earliest()), checkACL(acl))
@@ -69,22 +71,31 @@ func (c *call) changeLock(v *ompb.KeyInfo, by *ompb.Author, change *ompb.LockCha
 func (c *call) noteFirstLocks(b *ompb.BucketInfo, v *ompb.KeyInfo, by *ompb.Author) {
 	retention := v.Retention
 	held := v.LegalHold
-	first := b.ObjectLock != nil && !v.DeleteMarker && len(v.LockChanges) == 0
+	canBeLocked := b.ObjectLock != nil && !v.DeleteMarker
+	first := canBeLocked && len(v.LockChanges) == 0
+	// Reset v to the locks that have an author already. Each requested lock that differs becomes a new change.
 	v.SetLocks(v.LockChanges)
 	if held != v.LegalHold {
 		c.changeLock(v, by, &ompb.LockChange{LegalHold: new(held)})
 	}
-	if first || (retention != v.Retention && !proto.Equal(retention, v.Retention)) {
+	retentionDiffers := retention != v.Retention && !proto.Equal(retention, v.Retention)
+	if first || retentionDiffers {
 		change := &ompb.LockChange{Retention: retention}
 		c.changeLock(v, by, change)
-		if retention == nil || proto.Equal(retention, b.ObjectLock.RetentionFrom(c.latest())) ||
-			proto.Equal(retention, b.ObjectLock.RetentionFrom(v.ModifiedNs)) {
+		if retention == nil || c.isDefaultRetention(b, v, retention) { // a release may apply an earlier default instead
 			change.DefaultAt = change.By.Position
 		}
 	}
 }
 
-// replaceLocks releases object locks as planned by package takeback.
+// isDefaultRetention reports whether r is the bucket's default, counted from now or, as for a copy from another store,
+// from the date of v.
+func (c *call) isDefaultRetention(b *ompb.BucketInfo, v *ompb.KeyInfo, r *ompb.Retention) bool {
+	return proto.Equal(r, b.ObjectLock.RetentionFrom(c.latest())) ||
+		proto.Equal(r, b.ObjectLock.RetentionFrom(v.ModifiedNs))
+}
+
+// replaceLocks releases object locks as planned by package revert. Without r.Ref, the versions are past versions.
 func (c *call) replaceLocks(r *ompb.ReplaceLocks) (*ompb.Response, error) {
 	if r.Ref == nil {
 		return nil, c.replacePastLocks(r.Versions)
@@ -122,7 +133,8 @@ func (c *call) setKeyLock(b *ompb.BucketInfo, r *ompb.SetKeyLock) (*ompb.Respons
 		if err := checkRetention(change.Retention, c.earliest()); err != nil {
 			return nil, err
 		}
-		if v.Retention = change.Retention; v.Retention.GetMode() == "" {
+		v.Retention = change.Retention
+		if v.Retention.GetMode() == "" {
 			v.Retention = nil
 		}
 		c.changeLock(v, nil, &ompb.LockChange{Retention: v.Retention})
@@ -142,8 +154,12 @@ func (c *call) setKeyLock(b *ompb.BucketInfo, r *ompb.SetKeyLock) (*ompb.Respons
 // extended. Shortening, removing or changing a GOVERNANCE retention needs bypass; with
 // COMPLIANCE it is impossible.
 func checkRetentionChange(old, to *ompb.Retention, now int64, bypass bool) error {
-	switch {
-	case !retains(old, now), to.GetMode() == old.Mode && to.UntilNs >= old.UntilNs, old.Mode == governance && bypass:
+	if !retains(old, now) {
+		return nil
+	}
+	isExtension := to.GetMode() == old.Mode && to.UntilNs >= old.UntilNs
+	isBypassed := bypass && old.Mode == governance
+	if isExtension || isBypassed {
 		return nil
 	}
 	return ozerr.New(ozerr.KeyLocked, "a retention in %s mode can only be extended", old.Mode)

@@ -10,6 +10,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
+// Sizes within the row key of a reference, in bytes. om/table/doc.go has the format.
+const (
+	blockIDSize   = 8 + 8 // the container and the local id, which the reference follows
+	referenceHead = 1 + 8 // the kind and the bucket id, with which the reference of a version or past version begins
+)
+
 // References finds the objects to which blocks belong.
 type References struct {
 	c       *call
@@ -57,13 +63,17 @@ func (r *References) Of(container, local uint64, after []byte, f func(Reference)
 		if bytes.Equal(row, after) {
 			continue
 		}
-		past := row[16] == pastReferenceKind || row[16] == partReferenceKind
-		found := Reference{Row: bytes.Clone(row), Past: past, Block: &commonpb.BlockID{
-			Container: binary.BigEndian.Uint64(row), Local: binary.BigEndian.Uint64(row[8:])}}
-		if row[16] == partReferenceKind {
-			found.Bucket, found.Key, found.Part = r.part(found.Row[17:])
+		kind := row[blockIDSize]
+		found := Reference{
+			Row:   bytes.Clone(row),
+			Past:  kind == pastReferenceKind || kind == partReferenceKind,
+			Block: &commonpb.BlockID{Container: binary.BigEndian.Uint64(row), Local: binary.BigEndian.Uint64(row[8:])},
+		}
+		name := found.Row[blockIDSize:]
+		if kind == partReferenceKind {
+			found.Bucket, found.Key, found.Part = r.part(name[1:])
 		} else {
-			found.Bucket, found.Key = r.version(found.Row[16:])
+			found.Bucket, found.Key = r.version(name)
 		}
 		if found.Key != nil && !f(found) {
 			return
@@ -78,28 +88,33 @@ func (r *References) version(name reference) (*ompb.BucketInfo, *ompb.KeyInfo) {
 		return nil, nil
 	}
 	if name[0] == pastReferenceKind {
+		// After its kind, the reference is the row key of the removal.
 		key := table.Removals.Get(r.c.tx, name[1:]).GetKey()
 		return b, table.Past.Get(r.c.tx, pastVersion{b.Id, key, lastPosition(name)}.row())
 	}
 	end := len(name) - orderSize
-	return b, r.c.findByOrder(b, string(name[9:end]), decodeOrder(name[end:]))
+	return b, r.c.findByOrder(b, string(name[referenceHead:end]), decodeOrder(name[end:]))
 }
 
 // part describes a part of an upload like a version, and returns its number.
 func (r *References) part(row []byte) (*ompb.BucketInfo, *ompb.KeyInfo, uint32) {
-	if r.uploads == nil {
+	if r.uploads == nil { // a part's row has only the upload id, which comes last in the row key of the upload
 		r.uploads = map[string][]byte{}
 		for key := range table.Uploads.Scan(r.c.tx, nil, nil) {
 			r.uploads[string(key[len(key)-table.UploadIDSize:])] = bytes.Clone(key)
 		}
 	}
-	key, part := r.uploads[string(row[:table.UploadIDSize])], table.Parts.Get(r.c.tx, row)
-	if key == nil || part == nil || r.buckets[binary.BigEndian.Uint64(key)] == nil {
+	uploadRow := r.uploads[string(row[:table.UploadIDSize])]
+	part := table.Parts.Get(r.c.tx, row)
+	if uploadRow == nil || part == nil {
 		return nil, nil, 0
 	}
-	name, _ := splitUploadRow(key)
-	return r.buckets[binary.BigEndian.Uint64(key)], &ompb.KeyInfo{Key: name, Size: part.Size, Blocks: part.Blocks},
-		part.Number
+	bucket := r.buckets[binary.BigEndian.Uint64(uploadRow)]
+	if bucket == nil {
+		return nil, nil, 0
+	}
+	key, _ := splitUploadRow(uploadRow)
+	return bucket, &ompb.KeyInfo{Key: key, Size: part.Size, Blocks: part.Blocks}, part.Number
 }
 
 // BucketsOf returns the sorted ids of the buckets whose versions, also past ones, refer to blocks of a container,
@@ -107,7 +122,7 @@ func (r *References) part(row []byte) (*ompb.BucketInfo, *ompb.KeyInfo, uint32) 
 func BucketsOf(tx *table.Txn, container uint64) (buckets []uint64, rows int) {
 	for row := range table.References.Scan(tx, table.U64(container), nil) {
 		rows++
-		if name := reference(row[16:]); name[0] != partReferenceKind {
+		if name := reference(row[blockIDSize:]); name[0] != partReferenceKind {
 			id := binary.BigEndian.Uint64(name[1:])
 			if i, found := slices.BinarySearch(buckets, id); !found {
 				buckets = slices.Insert(buckets, i, id)

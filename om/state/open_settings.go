@@ -30,11 +30,12 @@ func (c *call) isCreatedBy(b *ompb.BucketInfo, suspects ompb.Suspects) bool {
 	return false
 }
 
-// openingsOfBucket returns the first page of ListOpenings.
+// openingsOfBucket returns the first page of ListOpenings: whether suspects have created the bucket, which of its
+// settings they have changed, and which snapshots they have deleted.
 func (c *call) openingsOfBucket(b *ompb.BucketInfo, suspects ompb.Suspects) *ompb.Openings {
 	page := &ompb.Openings{Created: c.isCreatedBy(b, suspects), Next: []byte{uploadsTable}}
 	h := c.history(b)
-	page.Expires = page.Created && h.ExpiresNs != 0 && h.Snapshots == h.ExpiringSnapshots
+	page.Expires = page.Created && isExpiringFork(h)
 	page.HasWrites = page.Created
 	page.HasPublicAcl = undoplan.IsPublicACL(b.Acl)
 	for _, name := range bucketsetting.Names() {
@@ -45,33 +46,37 @@ func (c *call) openingsOfBucket(b *ompb.BucketInfo, suspects ompb.Suspects) *omp
 		}
 	}
 	for _, s := range Snapshots(c.tx, b.Id) {
-		if s.ExpiresNs != 0 && (s.DeletedBy == nil || suspects.Include(s.DeletedBy)) {
+		isDeleted := s.ExpiresNs != 0
+		mayBeBySuspect := s.DeletedBy == nil || suspects.Include(s.DeletedBy)
+		if isDeleted && mayBeBySuspect {
 			page.DeletedSnapshots = append(page.DeletedSnapshots, s.Name)
 		}
 	}
 	return page
 }
 
-// openSetting follows the history of a setting. open is nil unless it differs from what suspects have replaced.
+// openSetting replays the history of a setting. open is nil unless the present value differs from one that suspects
+// have replaced. written says whether suspects have changed the setting at all.
 func (c *call) openSetting(b *ompb.BucketInfo, name string,
 	suspects ompb.Suspects) (open *ompb.OpenSetting, written bool) {
 	var ledger blame.Ledger
-	replacedAt := map[string]uint64{}
-	listed := map[string]bool{} // an undo can bring these values back
+	replacedAt := map[string]uint64{} // by fingerprint: the raft index at which a value was last replaced
+	tainted := map[string]bool{}      // by fingerprint: the values in which a change of a suspect was in effect
 	// A row has the value before its change, so the result of a change is known only at the next row.
 	value := fingerprint(SettingBefore(c.tx, b, name, 0))
 	isSetAtCreation := name == bucketsetting.ACL || name == "tagging"
 	bySuspect := isSetAtCreation && c.isCreatedBy(b, suspects)
 	byUndo := false
+	// advance notes the change from value to the next one. bySuspect and byUndo describe that change.
 	advance := func(to *ompb.Setting) {
 		next := fingerprint(to)
 		earlier, _ := ledger.Earlier(value)
-		if byUndo {
-			bySuspect = listed[next] && next != earlier
+		if byUndo { // an undo that brings a suspect's value back counts as the suspect's change
+			bySuspect = tainted[next] && next != earlier
 		}
 		ledger.Note(value, next, bySuspect)
 		written = written || bySuspect
-		_, listed[next] = ledger.Earlier(next)
+		_, tainted[next] = ledger.Earlier(next)
 		value = next
 	}
 	for _, change := range table.SettingChanges.Scan(c.tx, table.VersionsKey(b.Id, name), nil) {

@@ -26,8 +26,10 @@ const (
 
 	// The first byte of Openings.next says which table is searched. The uploads come before the versions, so that an
 	// upload cannot escape by being completed during the search.
-	pastTable    = 2
-	uploadsTable = 3
+	keysTable     = 0
+	versionsTable = 1
+	pastTable     = 2
+	uploadsTable  = 3
 )
 
 func (c *call) recordsAuthors() bool { return FeatureLevel(c.tx) >= authorsLevel }
@@ -35,8 +37,10 @@ func (c *call) recordsAuthors() bool { return FeatureLevel(c.tx) >= authorsLevel
 // mayBeSuspect reports whether the request is signed or anonymous. Other requests come from a holder of the admin key.
 func (c *call) mayBeSuspect() bool { return c.req.HasSigner() || c.req.User == "" }
 
+// listOpenings returns a page of the changes that suspects have made in a bucket, and that are still in effect. The
+// first page has the settings; the later ones have the uploads, and then the versions.
 func (c *call) listOpenings(r *ompb.ListOpenings) (*ompb.Response, error) {
-	if !r.ComparesBytes {
+	if !r.ComparesBytes { // only the commands of earlier releases lack this flag
 		return nil, ozerr.New(ozerr.NotSupported, "this command is of an earlier version: use that of the server")
 	}
 	b, err := c.bucketOrDeleted(r.Ref, r.DeletedId, "")
@@ -60,14 +64,15 @@ func (c *call) listOpenings(r *ompb.ListOpenings) (*ompb.Response, error) {
 // openUploads searches a page of the uploads. An upload gives its ACL, tags and locks to the object, whoever completes
 // that upload. from is the number of the table, followed by the end of a row key.
 func (c *call) openUploads(b *ompb.BucketInfo, suspects ompb.Suspects, from []byte) *ompb.Openings {
-	page := &ompb.Openings{Next: []byte{0}}
+	page := &ompb.Openings{Next: []byte{keysTable}}
 	searched := 0
 	for row, u := range table.Uploads.Scan(c.tx, table.U64(b.Id), append(table.U64(b.Id), from[1:]...)) {
-		if searched++; searched > maxSearchedVersions || len(page.Versions) == maxOpenVersions {
-			page.Next = slices.Concat(from[:1], row[8:])
+		searched++
+		if searched > maxSearchedVersions || len(page.Versions) == maxOpenVersions {
+			page.Next = slices.Concat(from[:1], row[8:]) // without the bucket id
 			break
 		}
-		hasLabels := len(aclText(u.Owner, u.Acl))+len(u.Meta.GetTags()) > 0
+		hasLabels := aclText(u.Owner, u.Acl) != "" || len(u.Meta.GetTags()) > 0
 		if u.CreatedBy == nil || !suspects.Include(u.CreatedBy) {
 			continue
 		}
@@ -81,18 +86,20 @@ func (c *call) openUploads(b *ompb.BucketInfo, suspects ompb.Suspects, from []by
 	return page
 }
 
-// openVersions is like openUploads, for one of the tables with versions.
+// openVersions searches a page of one table of versions for ACLs and tags that suspects have changed. Past versions are
+// only counted. r.From is the number of the table, followed by the end of a row key.
 func (c *call) openVersions(b *ompb.BucketInfo, r *ompb.ListOpenings) *ompb.Openings {
 	number := min(r.From[0], pastTable)
-	rows := []table.KeyTable{table.Keys, table.Versions, table.Past}[number]
+	rows := []table.KeyTable{keysTable: table.Keys, versionsTable: table.Versions, pastTable: table.Past}[number]
 	page := &ompb.Openings{}
 	searched := 0
 	since := c.indexAt(r.SinceNs)
 	it := rows.Iter(c.tx, table.U64(b.Id))
 	defer it.Close()
 	for ok := it.Seek(append(table.U64(b.Id), r.From[1:]...)); ok; ok = it.Next() {
-		if searched++; searched > maxSearchedVersions || len(page.Versions) == maxOpenVersions {
-			page.Next = slices.Concat(r.From[:1], it.Key()[8:])
+		searched++
+		if searched > maxSearchedVersions || len(page.Versions) == maxOpenVersions {
+			page.Next = slices.Concat(r.From[:1], it.Key()[8:]) // without the bucket id
 			return page
 		}
 		v := rows.Brief(c.tx, it.Key())
@@ -104,11 +111,13 @@ func (c *call) openVersions(b *ompb.BucketInfo, r *ompb.ListOpenings) *ompb.Open
 			page.HasWrites = page.HasWrites || c.mayHaveRemoved(r, b, it.Key())
 		}
 		page.HasPublicAcl = page.HasPublicAcl || undoplan.IsPublicACL(v.Acl)
-		switch open := openLabels(v, r.Suspects); {
-		case open.Acl == nil && open.TagSet == nil:
-		case number == pastTable:
+		open := openLabels(v, r.Suspects)
+		if open.Acl == nil && open.TagSet == nil {
+			continue
+		}
+		if number == pastTable {
 			page.PastVersions++
-		default:
+		} else {
 			page.Versions = append(page.Versions, open)
 		}
 	}
@@ -124,7 +133,8 @@ func mayBeWriter(r *ompb.ListOpenings, actor string) bool {
 	return isSession || slices.Contains(r.Writers, actor)
 }
 
-// mayHaveWritten counts every append after the raft index since, because a brief version lacks their authors.
+// mayHaveWritten reports whether a suspect may have written v after the raft index since, or changed its ACL or tags.
+// Every append counts, because v lacks the parts, which name the authors of appends.
 func mayHaveWritten(r *ompb.ListOpenings, v *ompb.KeyInfo, since uint64) bool {
 	switch {
 	case v.Appends != nil && v.Generation > since,
@@ -141,10 +151,12 @@ func (c *call) mayHaveRemoved(r *ompb.ListOpenings, b *ompb.BucketInfo, pastRow 
 	return removal.GetTimeNs() >= r.SinceNs && mayBeWriter(r, removal.GetUser())
 }
 
-// openLabels follows the changes of the ACL and the tags of a version.
+// openLabels replays the changes of the ACL and the tags of a version. The result has each of the two only if a change
+// of a suspect is still in effect.
 func openLabels(v *ompb.KeyInfo, suspects ompb.Suspects) *ompb.OpenVersion {
 	var acl, tags blame.Ledger
 	for i, change := range v.LabelChanges {
+		// A change records only the labels before it. Its result is in the next change, or else in v.
 		after := labelsOf(v)
 		if i+1 < len(v.LabelChanges) {
 			after = v.LabelChanges[i+1].Before
@@ -155,7 +167,7 @@ func openLabels(v *ompb.KeyInfo, suspects ompb.Suspects) *ompb.OpenVersion {
 				return
 			}
 			ledger.Note(from, to, bySuspect)
-			if !suspects.Include(lastAuthor(change)) { // a merged change may end with a repair
+			if !suspects.Include(lastAuthor(change)) { // of several merged changes, the last was somebody else's
 				ledger.Note(to, to, false)
 			}
 		}
@@ -173,7 +185,7 @@ func openLabels(v *ompb.KeyInfo, suspects ompb.Suspects) *ompb.OpenVersion {
 	}
 }
 
-// aclText returns an ACL as OpenVersion has it.
+// aclText returns an ACL as JSON for OpenVersion, or "" for the default ACL, which grants only to the owner.
 func aclText(owner string, acl *ompb.ACL) string {
 	type object = map[string]any
 	if acl == nil {

@@ -6,6 +6,7 @@ import "github.com/mini-ozone/mini-ozone/proto/ompb"
 // ends, even if it is empty.
 const maxExamined = 20_000
 
+// diffKeys returns a page of the keys whose content differs between two states of a bucket.
 func (c *call) diffKeys(b *ompb.BucketInfo, r *ompb.DiffKeys) (*ompb.Response, error) {
 	var walks [2]*keyWalk
 	for i, at := range []*ompb.At{r.From, r.To} {
@@ -24,12 +25,14 @@ func (c *call) diffKeys(b *ompb.BucketInfo, r *ompb.DiffKeys) (*ompb.Response, e
 		if key == "" {
 			diff.Next = ""
 		}
-		if key == "" || examined == maxExamined || len(diff.Changes) == limit {
+		pageIsFull := examined == maxExamined || len(diff.Changes) == limit
+		if key == "" || pageIsFull {
 			return &ompb.Response{Result: &ompb.Response_Diff{Diff: diff}}, nil
 		}
 		from := walks[0].take(key)
 		to := walks[1].take(key)
-		if from != to && !from.SameObject(to) {
+		exists := from != nil || to != nil
+		if exists && !from.SameObject(to) {
 			diff.Changes = append(diff.Changes, &ompb.KeyChange{From: from, To: to})
 		}
 		diff.Next = key

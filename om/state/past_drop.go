@@ -48,29 +48,34 @@ func (c *call) expireHistory(r *ompb.ExpireHistory) (*ompb.Response, error) {
 	if thins {
 		from = r.From
 	}
+	// One removal more than a page is read, because the response names the beginning of the next page.
 	for i, rm := range slices.Collect(removals(c.tx, r.BucketId, from, r.ToIndex, dropPage+1)) {
-		enough := i == dropPage || (r.MaxObjects > 0 && out.Objects >= r.MaxObjects) ||
-			(r.MaxBytes > 0 && out.FreedBytes >= r.MaxBytes)
-		var v *ompb.KeyInfo
+		var v *ompb.KeyInfo // only thinning depends on the version itself
 		if thins {
 			v = table.Past.Head(c.tx, rm.row())
 		}
-		written := v.GetWrittenIndex()
-		life := rm.TimeNs - v.GetWrittenNs()
-		spared := written < r.WrittenFrom || (r.MaxLifeNs > 0 && life >= r.MaxLifeNs) || (r.KeepUndone && rm.Unlisted)
-		if !enough && (rm.pinned(h) || spared) {
-			out.Kept++
-			if written < r.WrittenFrom && r.MaxLifeNs == 0 && !rm.pinned(h) && !rm.Unlisted {
-				c.dropAppends(h, rm, r.WrittenFrom, out)
-			}
-		} else if enough || !c.drop(h, rm.pastVersion, out) {
+		if i == dropPage || hasDroppedEnough(r, out) {
 			out.Next = rm.removalRow()
 			break
-		} else if !thins {
-			loseStates(h, rm.removed.index, rm.TimeNs)
+		}
+		if rm.pinned(h) {
+			out.Kept++
+		} else if isSpared(r, rm, v) {
+			out.Kept++
+			if losesAppends(r, rm, v) {
+				c.dropAppends(h, rm, r.WrittenFrom, out)
+			}
 		} else {
-			noteThinned(h, rm, written)
-			c.noteLossForUndo(h, rm, v)
+			if dropped := c.drop(h, rm.pastVersion, out); !dropped { // the raft entry is full
+				out.Next = rm.removalRow()
+				break
+			}
+			if thins {
+				noteThinned(h, rm, v.GetWrittenIndex())
+				c.noteLossForUndo(h, rm, v)
+			} else {
+				loseStates(h, rm.removed.index, rm.TimeNs)
+			}
 		}
 		if !thins {
 			h.SweptTo = append(rm.removalRow(), 0)
@@ -80,15 +85,38 @@ func (c *call) expireHistory(r *ompb.ExpireHistory) (*ompb.Response, error) {
 	return droppedResponse(out), nil
 }
 
+func hasDroppedEnough(r *ompb.ExpireHistory, out *ompb.Dropped) bool {
+	enoughObjects := r.MaxObjects > 0 && out.Objects >= r.MaxObjects
+	enoughBytes := r.MaxBytes > 0 && out.FreedBytes >= r.MaxBytes
+	return enoughObjects || enoughBytes
+}
+
+// isSpared reports whether a filter of the request excludes the past version v from eviction.
+func isSpared(r *ompb.ExpireHistory, rm removal, v *ompb.KeyInfo) bool {
+	if v.GetWrittenIndex() < r.WrittenFrom {
+		return true
+	}
+	livedLong := r.MaxLifeNs > 0 && rm.TimeNs-v.GetWrittenNs() >= r.MaxLifeNs
+	reversesUndo := r.KeepUndone && rm.Unlisted // what an administrator's undo has replaced is unlisted
+	return livedLong || reversesUndo
+}
+
+// losesAppends reports whether a spared version still loses its recent appends. That happens in the last pass of
+// thinning, which has no limit on the lifetime.
+func losesAppends(r *ompb.ExpireHistory, rm removal, v *ompb.KeyInfo) bool {
+	sparedOnlyForAge := v.GetWrittenIndex() < r.WrittenFrom && !rm.Unlisted
+	return sparedOnlyForAge && r.MaxLifeNs == 0
+}
+
 // dropAppends truncates a past version to its content before the raft index from. Only the older bytes are protected,
 // because a writer could otherwise keep any amount of new data for a day by appending it to old objects.
 func (c *call) dropAppends(h *ompb.BucketHistory, rm removal, from uint64, out *ompb.Dropped) {
-	if table.Past.Head(c.tx, rm.row()).GetGeneration() < from {
+	if table.Past.Head(c.tx, rm.row()).GetGeneration() < from { // each append raises the generation to its index
 		return
 	}
 	whole := table.Past.Get(c.tx, rm.row())
 	v := withoutAppends(proto.CloneOf(whole), from-1)
-	c.moved = 0
+	c.moved = 0 // for reserveMoves, each version is a request of its own
 	if v.Size == whole.Size || c.reserveMoves(len(whole.Blocks)) != nil {
 		return
 	}
@@ -96,7 +124,7 @@ func (c *call) dropAppends(h *ompb.BucketHistory, rm removal, from uint64, out *
 	c.freeLayout(table.Past.Detach(c.tx, rm.row()))
 	table.Past.Put(c.tx, c.index, rm.row(), v)
 	h.Bytes -= whole.Size - v.Size
-	out.Bytes = out.Bytes + whole.Size - v.Size
+	out.Bytes += whole.Size - v.Size
 	out.FreedBytes = c.freed
 	noteThinned(h, rm, from)
 	h.ThinnedOthers = max(h.ThinnedOthers, rm.removed.index) // anybody may have appended
@@ -109,19 +137,22 @@ func noteThinned(h *ompb.BucketHistory, rm removal, written uint64) {
 		h.ThinnedFrom = written
 	}
 	if rm.removed.index > h.ThinnedIndex {
-		h.ThinnedIndex, h.ThinnedNs = rm.removed.index, nextSecond(rm.TimeNs)
+		h.ThinnedIndex = rm.removed.index
+		h.ThinnedNs = nextSecond(rm.TimeNs)
 	}
 }
 
 // noteLossForUndo records which kinds of undo need an evicted version even if their target state does not show it.
 func (c *call) noteLossForUndo(h *ompb.BucketHistory, rm removal, v *ompb.KeyInfo) {
-	if v.Author() != rm.User {
+	if v.Author() != rm.User { // an undo of rm.User's changes would restore the version
 		h.ThinnedOthers = max(h.ThinnedOthers, rm.removed.index)
 	}
-	if rm.Erased {
+	if rm.Erased { // an undo would put the version back, if only as a noncurrent one
 		h.ThinnedErased = max(h.ThinnedErased, rm.removed.index)
 	}
-	if len(c.targets(rm.bucket).Targets) == 0 || (rm.Overwritten && !rm.Erased) {
+	// An exact undo would send the removal to the targets of replication that have missed it.
+	onlyOverwritten := rm.Overwritten && !rm.Erased
+	if len(c.targets(rm.bucket).Targets) == 0 || onlyOverwritten {
 		return
 	}
 	if b := BucketOf(c.tx, h); c.replicatedTo(b) == nil || rm.SentTo < c.targetsOfRemoval(b, v) {
@@ -134,7 +165,11 @@ func removals(tx *table.Txn, bucket uint64, from []byte, to uint64, limit int) i
 	return func(yield func(removal) bool) {
 		for row, r := range table.Removals.Scan(tx, table.U64(bucket), from) {
 			rm := removal{pastVersion{bucket, r.Key, lastPosition(row)}, r}
-			if limit--; limit < 0 || rm.removed.index > to || !yield(rm) {
+			limit--
+			if limit < 0 || rm.removed.index > to {
+				return
+			}
+			if !yield(rm) {
 				return
 			}
 		}
@@ -148,37 +183,12 @@ func (c *call) purgeHistory(r *ompb.PurgeHistory) (*ompb.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &ompb.Dropped{}
 	h := c.history(b)
 	if copyingForks(h) > 0 && r.Snapshots {
 		return nil, ozerr.New(ozerr.InvalidBucketState, "a fork of bucket %s is being copied: try again later", b.Name)
 	}
-	snapshots := Snapshots(c.tx, b.Id)
-	var firstBlocks []*commonpb.BlockID // of the dropped versions
-	for i, p := range c.pastVersions(b, r.Prefix, r.After) {
-		blocks := table.Past.Get(c.tx, p.row()).GetBlocks()
-		dropped := out.Objects
-		rm := removal{p, table.Removals.Get(c.tx, p.removalRow())}
-		showing := rm.shownBy(snapshots)
-		if i < dropPage && slices.ContainsFunc(showing, c.isLocked) {
-			out.Locked++
-		} else if i < dropPage && !r.Snapshots && rm.pinned(h) {
-			out.Kept++
-		} else if i == dropPage || !c.drop(h, p, out) {
-			out.Next = p.row()
-			break
-		} else {
-			c.markIncomplete(b, showing)
-			if r.Prefix == "" {
-				loseStates(h, p.removed.index, rm.GetTimeNs())
-			} else {
-				h.PurgedIndex = max(h.PurgedIndex, p.removed.index)
-			}
-		}
-		if out.Objects > dropped && len(blocks) > 0 {
-			firstBlocks = append(firstBlocks, blocks[0].Id)
-		}
-	}
+	out, firstBlocks := c.purgePage(b, h, r)
+	// If a copy or a fork still refers to the blocks of a purged version, its bytes stay. The caller must learn that.
 	for _, id := range firstBlocks {
 		if BlockReferenced(c.tx, id) {
 			out.Shared++
@@ -191,6 +201,44 @@ func (c *call) purgeHistory(r *ompb.PurgeHistory) (*ompb.Response, error) {
 	c.changeBackupNeeds(func(n *ompb.BackupNeeds) { n.PurgedNs = c.now() })
 	c.putOrForget(b.Id, h)
 	return droppedResponse(out), nil
+}
+
+// purgePage drops a page of past versions. It also returns the first block of each dropped version.
+func (c *call) purgePage(b *ompb.BucketInfo, h *ompb.BucketHistory,
+	r *ompb.PurgeHistory) (out *ompb.Dropped, firstBlocks []*commonpb.BlockID) {
+	out = &ompb.Dropped{}
+	snapshots := Snapshots(c.tx, b.Id)
+	for i, p := range c.pastVersions(b, r.Prefix, r.After) {
+		blocks := table.Past.Get(c.tx, p.row()).GetBlocks()
+		rm := removal{p, table.Removals.Get(c.tx, p.removalRow())}
+		if i == dropPage {
+			out.Next = p.row()
+			break
+		}
+		showing := rm.shownBy(snapshots)
+		if slices.ContainsFunc(showing, c.isLocked) {
+			out.Locked++
+			continue
+		}
+		if rm.pinned(h) && !r.Snapshots {
+			out.Kept++
+			continue
+		}
+		if dropped := c.drop(h, p, out); !dropped { // the raft entry is full
+			out.Next = p.row()
+			break
+		}
+		c.markIncomplete(b, showing)
+		if r.Prefix == "" {
+			loseStates(h, p.removed.index, rm.GetTimeNs())
+		} else {
+			h.PurgedIndex = max(h.PurgedIndex, p.removed.index)
+		}
+		if len(blocks) > 0 {
+			firstBlocks = append(firstBlocks, blocks[0].Id)
+		}
+	}
+	return out, firstBlocks
 }
 
 // shownBy returns the snapshots that show the version. snapshots must be sorted by raft index.
@@ -243,17 +291,17 @@ func (c *call) drop(h *ompb.BucketHistory, p pastVersion, out *ompb.Dropped) boo
 		c.tx.Corrupt("a soft-deleted object is missing")
 		return false
 	}
-	c.moved = 0
+	c.moved = 0 // for reserveMoves, each version is a request of its own
 	if c.reserveMoves(len(v.Blocks)) != nil {
 		return false
 	}
 	c.removeReference(p.reference(), v.Blocks, nil)
 	c.freeLayout(table.Past.Detach(c.tx, p.row()))
 	table.Removals.Delete(c.tx, p.removalRow())
-	h.Objects = h.Objects - 1
-	h.Bytes = h.Bytes - v.Size
-	out.Objects = out.Objects + 1
-	out.Bytes = out.Bytes + v.Size
+	h.Objects--
+	h.Bytes -= v.Size
+	out.Objects++
+	out.Bytes += v.Size
 	out.FreedBytes = c.freed
 	return true
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// position is a place in the log: a raft index, and an ordinal within that entry.
+// position is a location in the log: a raft index, and an ordinal within that entry.
 type position struct {
 	index   uint64
 	ordinal uint32
@@ -89,15 +89,18 @@ func (c *call) addCopy(b *ompb.BucketInfo, key string, r *ompb.Removal) {
 // snapshotsLoseTags reports whether a change in place gives new tags to a version that a snapshot or a fork shows. The
 // snapshot or fork then gets a past version with the old tags, and the version begins a new period.
 func (c *call) snapshotsLoseTags(b *ompb.BucketInfo, e *edit) bool {
-	return isCurrent(e.old) && !maps.Equal(e.old.Meta.GetTags(), e.new.Meta.GetTags()) &&
-		pinned(c.history(b), e.old.CurrentSince, c.index)
+	retagsCurrent := isCurrent(e.old) && !maps.Equal(e.old.Meta.GetTags(), e.new.Meta.GetTags())
+	return retagsCurrent && pinned(c.history(b), e.old.CurrentSince, c.index)
 }
 
 // changeCopies applies the tags, ACL and locks of v to its copies in the history. Otherwise a read of the past, or an
 // undo, would grant access that has been revoked. Copies that a snapshot shows keep their tags.
 func (c *call) changeCopies(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 	h := c.history(b)
-	if h.Objects == 0 || (isCurrent(v) && v.CurrentSince == v.AddedIndex && !v.ByUndo) { // no period of v has ended
+	// The history gets a copy only when a period as the current version ends.
+	inFirstPeriod := v.CurrentSince == v.AddedIndex && !v.ByUndo
+	neverCopied := isCurrent(v) && inFirstPeriod
+	if h.Objects == 0 || neverCopied {
 		return
 	}
 	it := table.Past.Iter(c.tx, table.VersionsKey(b.Id, v.Key))
@@ -118,7 +121,7 @@ func (c *call) changeCopies(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 			table.Past.Change(c.tx, it.Key(), p)
 		}
 		if wasCurrent(head, removed) && head.CurrentSince >= v.CurrentSince {
-			return // v has not been current since
+			return // this period is v's last one or a later one, so no copy of v follows
 		}
 	}
 }
@@ -134,24 +137,27 @@ func (c *call) becomesPast(b *ompb.BucketInfo, why cause, v, next *ompb.KeyInfo,
 		r.SentTo = c.targetsOfRemoval(b, v)
 	}
 	h := c.history(b)
-	c.putHistory(b.Id, h)
+	c.putHistory(b.Id, h) // h is written at the commit, with the changes below
 	if !r.Overwritten && why.listed {
 		c.noteDeletion(h)
 	}
 	switch {
-	case pinned(h, r.CurrentSince, c.index):
+	case pinned(h, r.CurrentSince, c.index): // a snapshot or a fork shows v
 		return true
 	case !c.windowOpen(h):
 		loseStates(h, c.index, c.latest())
 		return false
-	case r.Erased:
+	case r.Erased: // a bucket with versioning loses v, which an undo puts back however briefly it existed
 		return true
 	}
 	// A version that is written and replaced within one second cannot be addressed by time, and need not be kept. A key
 	// that one user rewrites constantly therefore leaves one past version per second.
-	rewritten := r.Overwritten && v.AddedIndex >= c.clusterHistory().LastIndex &&
-		v.MadeCurrentBy() == c.actor() && !why.undo
-	return !rewritten && v.AddedIndex < c.index
+	withinSecond := r.Overwritten && v.AddedIndex >= c.clusterHistory().LastIndex
+	byItsWriter := v.MadeCurrentBy() == c.actor() && !why.undo
+	if withinSecond && byItsWriter {
+		return false
+	}
+	return v.AddedIndex < c.index // no state shows a version that one raft entry adds and removes
 }
 
 // emptyingPause is the longest pause between two of the deletions that empty a bucket.
@@ -172,8 +178,9 @@ func (c *call) resendRemoval(b *ompb.BucketInfo, p pastVersion) {
 	if v == nil || r == nil {
 		return
 	}
+	const wasNewest = true
 	for _, t := range c.replicatedTo(b) {
-		c.markRemoved(b, t, v, true)
+		c.markRemoved(b, t, v, wasNewest)
 	}
 	r.SentTo = c.targetsOfRemoval(b, v)
 	table.Removals.Put(c.tx, p.removalRow(), r)
@@ -182,11 +189,13 @@ func (c *call) resendRemoval(b *ompb.BucketInfo, p pastVersion) {
 // addRemoval stores the removal of a new past version, and counts it.
 func (c *call) addRemoval(b *ompb.BucketInfo, v *ompb.KeyInfo, r *ompb.Removal) pastVersion {
 	p := pastVersion{b.Id, v.Key, position{c.index, c.tx.Ordinal(c.index)}}
-	r.Key, r.TimeNs, r.User = v.Key, c.latest(), c.actor()
+	r.Key = v.Key
+	r.TimeNs = c.latest()
+	r.User = c.actor()
 	table.Removals.Put(c.tx, p.removalRow(), r)
 	h := c.history(b)
-	h.Objects = h.Objects + 1
-	h.Bytes = h.Bytes + v.Size
+	h.Objects++
+	h.Bytes += v.Size
 	c.putHistory(b.Id, h)
 	return p
 }

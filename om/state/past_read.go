@@ -34,7 +34,7 @@ func (c *call) versionAt(b *ompb.BucketInfo, key string, at uint64) (v *ompb.Key
 	switch f := b.Fork; {
 	case !c.inSource(b, key):
 		v = c.storedAt(b.Id, key, at)
-	case at >= f.CreatedIndex:
+	case at >= f.CreatedIndex: // before its creation, the fork had no keys
 		v = forked(b, c.storedAt(f.SourceId, key, f.SourceIndex))
 	}
 	return latest(v)
@@ -50,6 +50,7 @@ func (c *call) storedAt(bucket uint64, key string, at uint64) *ompb.KeyInfo {
 	}
 	it := table.Past.Iter(c.tx, table.VersionsKey(bucket, key))
 	defer it.Close()
+	// Past versions are sorted by their removal. The wanted one was removed after at, but was current by then.
 	for ok := it.Seek(table.PastKey(bucket, key, at+1, 0)); ok && !isLater(it, at); ok = it.Next() {
 		if table.Past.DecodeHead(it).CurrentSince <= at {
 			return c.load(table.Past, it.Key(), at)
@@ -131,8 +132,11 @@ func (w *keyWalk) key() (key string) {
 
 // firstKey returns the first of two keys. "" stands for the end.
 func firstKey(a, b string) string {
-	if a == "" || b == "" {
-		return a + b
+	if a == "" {
+		return b
+	}
+	if b == "" {
+		return a
 	}
 	return min(a, b)
 }
@@ -150,7 +154,7 @@ func (w *keyWalk) take(key string) (v *ompb.KeyInfo) {
 		}
 		w.skipPast(table.After(table.VersionsKey(w.bucket.Id, key)))
 	}
-	if w.source != nil {
+	if w.source != nil { // a fork shows the version of its source until the key is copied
 		if original := w.source.take(key); original != nil && w.c.inSource(w.bucket, key) {
 			return forked(w.bucket, original)
 		}
@@ -160,7 +164,7 @@ func (w *keyWalk) take(key string) (v *ompb.KeyInfo) {
 
 // pastVersion returns the past version that the next key has in the state, or nil.
 func (w *keyWalk) pastVersion(key string) *ompb.KeyInfo {
-	w.skipPast(table.PastKey(w.bucket.Id, key, w.at+1, 0))
+	w.skipPast(table.PastKey(w.bucket.Id, key, w.at+1, 0)) // what was removed up to w.at is not in the state
 	for ; w.inPast && table.Past.Name(w.past) == key; w.inPast = w.past.Next() {
 		if v := w.visible(table.Past, w.past); v != nil || isLater(w.past, w.at) {
 			return v
@@ -193,7 +197,7 @@ func (w *keyWalk) visible(rows table.KeyTable, it *table.Iter) (v *ompb.KeyInfo)
 	if v.CurrentSince > w.at {
 		return nil
 	}
-	if v.Generation > w.at {
+	if v.Generation > w.at { // something was appended later
 		v = withoutAppends(rows.Decode(it), w.at)
 		if w.detail != withBlocks {
 			v.Blocks = nil
@@ -221,7 +225,8 @@ func (c *call) listKeysAt(b *ompb.BucketInfo, r *ompb.ListKeys) (_ *ompb.Respons
 	w := c.walkKeysAt(b, at, r.Prefix, d)
 	defer w.close()
 	w.seek(listingStart(r.After, r.Prefix, r.Delimiter))
-	for key, skipped := w.key(), 0; key != "" && !list.Truncated; key = w.key() {
+	skipped := 0
+	for key := w.key(); key != "" && !list.Truncated; key = w.key() {
 		v := w.take(key)
 		switch common, isCommon := commonPrefix(key, r.Prefix, r.Delimiter); {
 		case v == nil:

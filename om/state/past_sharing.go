@@ -34,7 +34,9 @@ func MeasureSharing(tx *table.Txn, bucket, old uint64, from []byte) (page Sharin
 		}
 		v := table.Past.Get(tx, rm.row())
 		page.Shared += sharedBytes(references, rm.reference(), v)
-		isGuarded := old == 0 || (v.GetWrittenIndex() <= old && old < rm.removed.index)
+		// A version that the bucket had a day ago is never evicted.
+		existedDayAgo := v.GetWrittenIndex() <= old && old < rm.removed.index
+		isGuarded := old == 0 || existedDayAgo
 		if !isGuarded && !rm.pinned(h) {
 			page.Evictable += soleBytes(tx, v)
 		}
@@ -65,7 +67,8 @@ func sharedBytes(references *table.Iter, own reference, v *ompb.KeyInfo) uint64 
 	if shared == 0 {
 		return 0
 	}
-	// The blocks of an encrypted version are longer than its size.
+	// The blocks of an encrypted version are longer than its size. So the result is v.Size * shared / stored, with a
+	// product of 128 bits.
 	high, low := bits.Mul64(v.Size, shared)
 	size, _ := bits.Div64(high, low, stored)
 	return size
@@ -78,7 +81,7 @@ func isCountedElsewhere(references *table.Iter, id blockID, own reference) bool 
 	hasReferenceFrom := func(kind byte) bool {
 		return references.Seek(append(id.row(), kind)) && bytes.HasPrefix(references.Key(), block)
 	}
-	if hasReferenceFrom(pastReferenceKind + 1) {
+	if hasReferenceFrom(pastReferenceKind + 1) { // a later kind: the reference of a part or a version
 		return true
 	}
 	return hasReferenceFrom(pastReferenceKind) && !bytes.Equal(references.Key()[len(block):], own)

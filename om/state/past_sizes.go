@@ -28,9 +28,11 @@ func ProtectedBytes(tx *table.Txn, bucket uint64, h *ompb.BucketHistory, index u
 	for rm := range removals(tx, bucket, nil, present, math.MaxInt) {
 		v := table.Past.Head(tx, rm.row())
 		original := v.GetWrittenIndex() < index && index <= rm.removed.index
-		if rm.pinned(h) || rm.Unlisted || (original && v.GetGeneration() < index) {
+		alwaysProtected := rm.pinned(h) || rm.Unlisted
+		unchangedOriginal := original && v.GetGeneration() < index
+		if alwaysProtected || unchangedOriginal {
 			bytes += v.GetSize()
-		} else if original {
+		} else if original { // what was appended from the index on is not protected
 			bytes += withoutAppends(cmp.Or(table.Past.Get(tx, rm.row()), &ompb.KeyInfo{}), index-1).Size
 		}
 	}

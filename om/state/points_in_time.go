@@ -12,8 +12,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// The table of moments maps each second in which something changed to the raft index of its first change. PointsInTime
-// translate times to states. Everything else uses raft indexes, whose order does not depend on any clock.
+// table.PointsInTime maps each second in which something changed to the raft index of its first change, and so
+// translates times to states. Everything else uses raft indexes, whose order does not depend on any clock.
 
 // present is a sentinel raft index that always refers to the newest state.
 const present = math.MaxUint64
@@ -24,8 +24,8 @@ func seconds(ns int64) int64 { return ns / int64(time.Second) }
 // nextSecond returns the beginning of the second after a time.
 func nextSecond(ns int64) int64 { return (seconds(ns) + 1) * int64(time.Second) }
 
-// notePointInTime adds a moment if this raft entry is the first in its second. All requests of the entry had arrived when
-// the first request got its timestamp, so they all belong to that second.
+// notePointInTime adds a row to table.PointsInTime if this raft entry is the first in its second. All requests of the
+// entry had arrived when the first request got its timestamp, so they all belong to that second.
 func (c *call) notePointInTime() {
 	all := c.clusterHistory()
 	second := seconds(c.latest())
@@ -43,13 +43,14 @@ func (c *call) notePointInTime() {
 func (c *call) newestIndex() uint64 { return max(c.index, c.tx.Index()) }
 
 // IndexAt returns the raft index of the state at the time ns, rounded down to a whole second. It returns 0
-// if the table of moments no longer reaches back that far.
+// if table.PointsInTime no longer reaches back that far.
 func IndexAt(tx *table.Txn, ns int64) uint64 { return (&call{tx: tx}).indexAt(ns) }
 
 func (c *call) indexAt(ns int64) uint64 {
 	if ns < c.clusterHistory().GetOldestNs() {
 		return 0
 	}
+	// The state at the beginning of a second is the one before the first change in or after that second.
 	for _, index := range table.PointsInTime.Scan(c.tx, nil, table.U64(uint64(seconds(ns)))) {
 		if len(index) == 8 {
 			return binary.BigEndian.Uint64(index) - 1
@@ -61,7 +62,8 @@ func (c *call) indexAt(ns int64) uint64 {
 // resolve returns the raft index of the state that at names. It fails unless the bucket's history covers that state.
 func (c *call) resolve(b *ompb.BucketInfo, at *ompb.At) (uint64, error) {
 	index, incomplete, err := c.resolveWhatIsLeft(b, at)
-	switch err = cmp.Or(err, c.checkInWindow(b, at, index)); {
+	err = cmp.Or(err, c.checkInWindow(b, at, index))
+	switch {
 	case err != nil:
 		return 0, err
 	case at.GetIndex() > index: // a future index would be an alias for the present
@@ -83,7 +85,7 @@ func (c *call) checkInWindow(b *ompb.BucketInfo, at *ompb.At, index uint64) erro
 	case ns != 0 && seconds(ns) <= seconds(b.CreatedNs):
 		return ozerr.New(ozerr.HistoryExpired, `bucket %s exists only since %s; if an earlier one had this name, `+
 			`"ozone undo %[1]s" shows it`, b.Name, formatNS(nextSecond(b.CreatedNs)))
-	case (ns != 0 && ns < oldest) || hasExpired(h, index):
+	case ns != 0 && ns < oldest, hasExpired(h, index):
 		return ozerr.New(ozerr.HistoryExpired, "the history of bucket %s goes back only to %s", b.Name,
 			formatNS(max(oldest, h.OldestNs)))
 	}
@@ -94,16 +96,20 @@ func formatNS(ns int64) string { return time.Unix(0, ns).UTC().Format(time.RFC33
 
 // hasExpired reports whether versions of the state at a raft index may have left the undo window.
 func hasExpired(h *ompb.BucketHistory, index uint64) bool {
-	return index == 0 || (index < h.OldestIndex && !slices.Contains(h.Pins, index))
+	if index == 0 { // see IndexAt
+		return true
+	}
+	return index < h.OldestIndex && !slices.Contains(h.Pins, index)
 }
 
 // isThinned reports whether versions of the state at a raft index may have been evicted to free space.
 func isThinned(h *ompb.BucketHistory, index uint64) bool {
-	return h.ThinnedFrom <= index && index < h.ThinnedIndex && !slices.Contains(h.Pins, index)
+	inThinnedRange := h.ThinnedFrom <= index && index < h.ThinnedIndex
+	return inThinnedRange && !slices.Contains(h.Pins, index)
 }
 
 // resolveWhatIsLeft returns the raft index of the state that at names, and whether versions of that state may have been
-// dropped. For a time before all moments, the result is the index of the oldest moment.
+// dropped. For a time before all rows of table.PointsInTime, the result is the oldest state that they name.
 func (c *call) resolveWhatIsLeft(b *ompb.BucketInfo, at *ompb.At) (index uint64, incomplete bool, err error) {
 	all := c.clusterHistory()
 	h := c.history(b)
@@ -118,24 +124,26 @@ func (c *call) resolveWhatIsLeft(b *ompb.BucketInfo, at *ompb.At) (index uint64,
 		if p.TimeNs < all.OldestNs {
 			return c.indexAt(all.OldestNs), true, nil
 		}
-		if seconds(p.TimeNs) <= all.LastSecond { // later moments are from a clock that was ahead
+		if seconds(p.TimeNs) <= all.LastSecond { // any rows for later seconds are from a clock that was ahead
 			index = c.indexAt(p.TimeNs)
 		}
 	}
 	return index, hasExpired(h, index) || isThinned(h, index), nil
 }
 
-// maxPointsInTime is the number of moments that one request drops.
+// maxPointsInTime is the number of rows of table.PointsInTime that one request drops.
 const maxPointsInTime = 10_000
 
-func (c *call) expireMoments(r *ompb.ExpireMoments) (*ompb.Response, error) {
+// expirePointsInTime drops the named changes of settings, and a page of the rows of table.PointsInTime before a time.
+func (c *call) expirePointsInTime(r *ompb.ExpireMoments) (*ompb.Response, error) {
 	for _, row := range r.SettingChanges {
 		table.SettingChanges.Delete(c.tx, row)
 	}
 	all := c.clusterHistory()
 	for _, row := range pointsInTimeBefore(c.tx, r.BeforeNs, maxPointsInTime) {
 		table.PointsInTime.Delete(c.tx, row)
-		all.OldestNs = max(all.OldestNs, int64(binary.BigEndian.Uint64(row)+1)*int64(time.Second))
+		second := int64(binary.BigEndian.Uint64(row))
+		all.OldestNs = max(all.OldestNs, (second+1)*int64(time.Second))
 		table.ClusterHistory.Put(c.tx, nil, all)
 	}
 	return nil, nil
@@ -146,7 +154,7 @@ func HasPointInTimeBefore(tx *table.Txn, ns int64) bool {
 	return len(pointsInTimeBefore(tx, ns, 1)) > 0
 }
 
-// pointsInTimeBefore returns the names of the oldest moments that ended before a time.
+// pointsInTimeBefore returns the row keys of the oldest seconds that ended before a time.
 func pointsInTimeBefore(tx *table.Txn, ns int64, most int) [][]byte {
 	from := table.U64(uint64(max(seconds(table.ClusterHistory.Get(tx, nil).GetOldestNs())-1, 0)))
 	return rowsBefore(table.PointsInTime.Scan(tx, nil, from), table.U64(uint64(max(seconds(ns), 0))), most)

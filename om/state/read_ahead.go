@@ -8,6 +8,7 @@ import (
 // ReadAhead reads the rows that Apply will probably need for a request and that no other request shares; see
 // table.Txn.ReadAhead. The request has not been checked. A wrong guess only costs time.
 func ReadAhead(view *table.Txn, req *ompb.Request) {
+	// The results of Has are ignored: the view keeps each row that it reads.
 	if req.ClientId != "" {
 		table.Results.Has(view, table.ResultKey(req.ClientId, req.Sequence))
 	}

@@ -19,6 +19,7 @@ func (c *call) renameKey(b *ompb.BucketInfo, r *ompb.RenameKey) (*ompb.Response,
 	if r.Token == "" {
 		return c.rename(b, r)
 	}
+	// A retry with the same client token gets the first response, which is stored like that of a completed upload.
 	row := c.tokenRow(b, r.Token)
 	digest := renameDigest(r)
 	if done := table.Completed.Get(c.tx, row); done != nil {
@@ -57,8 +58,8 @@ func (c *call) rename(b *ompb.BucketInfo, r *ompb.RenameKey) (*ompb.Response, er
 	}
 	renamed := asNewVersion(proto.CloneOf(k))
 	renamed.Key = r.To
-	renamed.Origin = 0
-	renamed.SetLocks(nil)
+	renamed.Origin = 0    // change assigns a new one
+	renamed.SetLocks(nil) // the locks stay with the old version
 	renamed.Retention = b.ObjectLock.RetentionFrom(c.latest())
 	deletion := edit{old: k, event: notification.RemovedDelete}
 	if b.Versioning != "" {

@@ -2,6 +2,7 @@ package state
 
 import (
 	"encoding/binary"
+	"math"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -95,7 +96,8 @@ func (c *call) forgetScan(client string, from, below uint64, most int) (n int, n
 	rows := rowsBefore(results, table.ResultKey(client, below), most)
 	for _, row := range rows {
 		table.Results.Delete(c.tx, row)
-		from = binary.BigEndian.Uint64(row[len(row)-8:]) + 1
+		sequence := binary.BigEndian.Uint64(row[len(row)-8:])
+		from = sequence + 1
 	}
 	return len(rows), from
 }
@@ -113,17 +115,18 @@ func (c *call) pruneResults(r *ompb.PruneResults) (*ompb.Response, error) {
 			break
 		}
 	}
-	room := pruneBatch
+	budget := pruneBatch
 	for _, client := range idle {
-		n, _ := c.forgetScan(client, 0, ^uint64(0), room)
-		if room -= n; room == 0 {
+		n, _ := c.forgetScan(client, 0, math.MaxUint64, budget)
+		budget -= n
+		if budget == 0 { // the client may have more results, so its session stays
 			break
 		}
 		table.Sessions.Delete(c.tx, []byte(client))
 	}
 	for _, row := range completedBefore(c.tx, r.BeforeNs, pruneBatch) {
 		table.CompleteAt.Delete(c.tx, row)
-		table.Completed.Delete(c.tx, row[8:])
+		table.Completed.Delete(c.tx, row[8:]) // after the time comes the row key of the upload
 	}
 	return nil, nil
 }

@@ -19,18 +19,17 @@ import (
 func (c *call) markEdit(b *ompb.BucketInfo, why cause, e *edit, wasNewest bool) {
 	for _, t := range c.replicatedTo(b) {
 		if why == byCopy {
-			if v := e.new; v != nil && !e.inPlace() &&
-				replicationrule.Match(t, v.Key, v.Meta.GetTags(), v.DeleteMarker) != nil {
-				t.LeftOut++
-				c.putTargets(b.Id, c.targets(b.Id))
-			}
+			c.countLeftOut(b, t, e)
 			continue
 		}
-		if e.inPlace() && e.appended == nil && e.old.VersionId == e.new.VersionId {
+		sameContent := e.inPlace() && e.appended == nil
+		if sameContent && e.old.VersionId == e.new.VersionId {
 			c.markChanged(b, t, e.new)
 			continue
 		}
-		if e.old != nil && (e.new == nil || versionid.Dashed(e.old.VersionId) != versionid.Dashed(e.new.VersionId)) {
+		// At the target, a new version with the same id replaces the old one, which then needs no removal.
+		reusesID := e.new != nil && versionid.Dashed(e.old.GetVersionId()) == versionid.Dashed(e.new.VersionId)
+		if e.old != nil && !reusesID {
 			c.markRemoved(b, t, e.old, wasNewest)
 		}
 		if e.new != nil {
@@ -39,10 +38,35 @@ func (c *call) markEdit(b *ompb.BucketInfo, why cause, e *edit, wasNewest bool) 
 	}
 }
 
-// markWritten marks a version or a delete marker that has been stored.
+// countLeftOut counts a version that an edit copies from another store, if a rule of the target selects the version.
+func (c *call) countLeftOut(b *ompb.BucketInfo, t *ompb.ReplicationTarget, e *edit) {
+	v := e.new
+	if v == nil || e.inPlace() {
+		return
+	}
+	if replicationrule.Match(t, v.Key, v.Meta.GetTags(), v.DeleteMarker) != nil {
+		t.LeftOut++
+		c.putTargets(b.Id, c.targets(b.Id)) // t points into that row
+	}
+}
+
+// ruleForKey returns the first enabled rule of a target that selects a key, whatever its tags, or nil.
+func ruleForKey(t *ompb.ReplicationTarget, key string) *ompb.ReplicationRule {
+	const anyTags = true
+	return replicationrule.Match(t, key, nil, anyTags)
+}
+
+// markWritten queues a stored version or delete marker for a target, if a rule selects it.
 func (c *call) markWritten(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo) {
-	switch rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), v.DeleteMarker); {
-	case rule == nil || (v.DeleteMarker && !rule.DeleteMarkers):
+	rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), v.DeleteMarker)
+	if rule == nil {
+		return
+	}
+	if v.DeleteMarker && !rule.DeleteMarkers {
+		return
+	}
+	// A target without versions gets only the newest version, and a deletion instead of a delete marker.
+	switch {
 	case c.newest(b, v.Key).SameVersion(v):
 		c.mark(t, v, &ompb.Unsent{Written: true, Removed: v.DeleteMarker && !t.Address.Versions})
 	case t.Address.Versions:
@@ -53,7 +77,12 @@ func (c *call) markWritten(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *omp
 // markChanged marks a version whose tags or lock have changed.
 func (c *call) markChanged(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo) {
 	rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), false)
-	if rule != nil && (rule.ReplicaChanges || !v.Imported) && (t.Address.Versions || isCurrent(v)) {
+	if rule == nil {
+		return
+	}
+	ruleApplies := !v.Imported || rule.ReplicaChanges
+	targetHasVersion := t.Address.Versions || isCurrent(v)
+	if ruleApplies && targetHasVersion {
 		c.mark(t, v, &ompb.Unsent{DateNs: c.dateOfOlder(b, v)})
 	}
 }
@@ -67,11 +96,19 @@ func (c *call) markRemoved(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *omp
 
 // removalMark returns the row for markRemoved, or nil if the target does not get the removal.
 func removalMark(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo, wasNewest bool) *ompb.Unsent {
-	switch rule := replicationrule.Match(t, v.Key, nil, true); {
-	case rule == nil:
-	case t.Address.Versions && rule.Deletes, b.Versioning == "" && rule.DeleteMarkers:
+	rule := ruleForKey(t, v.Key)
+	if rule == nil {
+		return nil
+	}
+	deletesVersion := t.Address.Versions && rule.Deletes
+	deletesKey := b.Versioning == "" && rule.DeleteMarkers // without versioning, a deletion stands for a marker
+	if deletesVersion || deletesKey {
 		return &ompb.Unsent{Removed: true}
-	case !t.Address.Versions && b.Versioning != "" && wasNewest && (rule.Deletes || v.DeleteMarker):
+	}
+	targetHasOnlyNewest := b.Versioning != "" && !t.Address.Versions
+	affectsTarget := targetHasOnlyNewest && wasNewest
+	mayBeSent := rule.Deletes || v.DeleteMarker
+	if affectsTarget && mayBeSent {
 		// An older version may have become current. It replaces the deleted one at the target.
 		return &ompb.Unsent{Written: true, Removed: rule.Deletes}
 	}
@@ -80,8 +117,9 @@ func removalMark(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo,
 
 // targetsOfRemoval returns the number of targets whose rules select the removal of v.
 func (c *call) targetsOfRemoval(b *ompb.BucketInfo, v *ompb.KeyInfo) (n uint32) {
+	const wasNewest = true
 	for _, t := range c.replicatedTo(b) {
-		if removalMark(b, t, v, true) != nil {
+		if removalMark(b, t, v, wasNewest) != nil {
 			n++
 		}
 	}
@@ -92,7 +130,7 @@ func (c *call) targetsOfRemoval(b *ompb.BucketInfo, v *ompb.KeyInfo) (n uint32) 
 // The only way for an undo to change the current version at such a target is to add a new version.
 func (c *call) targetKeepsVersions(b *ompb.BucketInfo, key string) bool {
 	return b.Versioning != "" && slices.ContainsFunc(c.replicatedTo(b), func(t *ompb.ReplicationTarget) bool {
-		rule := replicationrule.Match(t, key, nil, true)
+		rule := ruleForKey(t, key)
 		return rule != nil && !rule.Deletes
 	})
 }
@@ -116,7 +154,9 @@ func (c *call) dateOfOlder(b *ompb.BucketInfo, v *ompb.KeyInfo) int64 {
 // mark adds a row for v to table.Unsent. t must point into the row that c.targets returns in this transaction.
 func (c *call) mark(t *ompb.ReplicationTarget, v *ompb.KeyInfo, row *ompb.Unsent) {
 	row.Position = table.PositionKey(c.index, c.tx.Ordinal(c.index))
-	row.Key, row.VersionId, row.TimeNs = v.Key, sentAs(t, v), c.now()
+	row.Key = v.Key
+	row.VersionId = sentAs(t, v)
+	row.TimeNs = c.now()
 	c.putUnsent(t, row)
 	c.putTargets(t.BucketId, c.targets(t.BucketId))
 }
@@ -138,19 +178,13 @@ func (c *call) markExisting(t *ompb.ReplicationTarget) {
 	w.seekOlder(at.Key, order{at.OrderNs, at.Serial})
 	for range scanPage {
 		if w.key() == "" {
-			t.Scan, t.ScanEndedNs, t.Resyncing = nil, c.now(), false
-			for _, r := range t.Rules {
-				if r.Scanning {
-					r.Since = 0
-					r.Scanning = false
-				}
-			}
+			c.endScan(t)
 			return
 		}
 		v := w.take()
 		row := &ompb.Unsent{Scanned: true, Resync: t.Resyncing}
 		newest := v.Key != at.Key
-		if !newest {
+		if !newest { // the target sorts by date, so v must be dated before the version that was scanned last
 			row.DateNs = dateBefore(v, at.DateNs)
 		}
 		at.Key = v.Key
@@ -158,15 +192,35 @@ func (c *call) markExisting(t *ompb.ReplicationTarget) {
 		at.Serial = v.Serial
 		at.DateNs = cmp.Or(row.DateNs, v.ModifiedNs)
 		rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), v.DeleteMarker)
-		existing := rule.GetScanning() && v.Generation <= rule.Since
-		if existing && v.Imported && v.Replicated && !t.Resyncing { // it may be stale, if it came from this target
+		existing := rule.GetScanning() && v.Generation <= rule.Since // later changes have marked themselves
+		if !existing {
+			continue
+		}
+		isReplica := v.Imported && v.Replicated
+		if isReplica && !t.Resyncing { // it may be stale, if it came from this target
 			t.LeftOut++
 			continue
 		}
+		wanted := t.Address.Versions || newest
 		// A scan deletes nothing: where this bucket has a delete marker, an unversioned target may have its own object.
-		if existing && (t.Address.Versions || newest) &&
-			(!v.DeleteMarker || (rule.DeleteMarkers && t.Address.Versions)) {
+		if v.DeleteMarker {
+			wanted = t.Address.Versions && rule.DeleteMarkers
+		}
+		if wanted {
 			c.mark(t, v, row)
+		}
+	}
+}
+
+// endScan records that the scan for a target has marked all existing versions.
+func (c *call) endScan(t *ompb.ReplicationTarget) {
+	t.Scan = nil
+	t.ScanEndedNs = c.now()
+	t.Resyncing = false
+	for _, r := range t.Rules {
+		if r.Scanning {
+			r.Since = 0 // the rule now covers versions of any age
+			r.Scanning = false
 		}
 	}
 }
@@ -176,7 +230,8 @@ func (c *call) replicationStatus(b *ompb.BucketInfo, v *ompb.KeyInfo) string {
 	var pending, unknown, completed bool
 	for _, t := range c.replicatedTo(b) {
 		rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), false)
-		if rule == nil || (!t.Address.Versions && !v.Latest) {
+		targetGetsVersion := t.Address.Versions || v.Latest
+		if rule == nil || !targetGetsVersion {
 			continue
 		}
 		rows, failed := c.unsentCount(t, v.Key, sentAs(t, v))
@@ -185,6 +240,7 @@ func (c *call) replicationStatus(b *ompb.BucketInfo, v *ompb.KeyInfo) string {
 		}
 		pending = pending || rows > 0
 		completed = true
+		// A version from before the rule, or from before a restore or an undo, may be missing although nothing waits.
 		unknown = unknown || v.Generation <= max(rule.Since, t.Unchecked)
 	}
 	switch {
@@ -200,10 +256,15 @@ func (c *call) replicationStatus(b *ompb.BucketInfo, v *ompb.KeyInfo) string {
 func (c *call) awaitsReplication(b *ompb.BucketInfo, d *ompb.KeyToDelete) bool {
 	for _, t := range c.replicatedTo(b) {
 		v := c.find(b, d.Key, d.VersionId)
-		if v == nil || replicationrule.Match(t, v.Key, nil, true) == nil || (!t.Address.Versions && !v.Latest) {
+		if v == nil || ruleForKey(t, v.Key) == nil {
 			continue
 		}
-		if rows, _ := c.unsentCount(t, v.Key, sentAs(t, v)); rows > 0 || (t.Scan != nil && v.Key >= t.Scan.Key) {
+		if !t.Address.Versions && !v.Latest { // such a target gets only current versions
+			continue
+		}
+		unsent, _ := c.unsentCount(t, v.Key, sentAs(t, v))
+		awaitsScan := t.Scan != nil && v.Key >= t.Scan.Key
+		if unsent > 0 || awaitsScan {
 			return true
 		}
 	}
@@ -214,6 +275,7 @@ func (c *call) awaitsReplication(b *ompb.BucketInfo, d *ompb.KeyToDelete) bool {
 // site may not know of the deletion, and a copy from that site must not bring the version back.
 func (c *call) deletionIsUnsent(b *ompb.BucketInfo, key, id string) bool {
 	return slices.ContainsFunc(c.replicatedTo(b), func(t *ompb.ReplicationTarget) bool {
+		// Between stores, an id travels with dashes. If the version was written here, its rows have the id without.
 		asSent, _ := c.unsentCount(t, key, id)
 		asOwn, _ := c.unsentCount(t, key, strings.ReplaceAll(id, "-", ""))
 		return id != nullVersion && asSent+asOwn > 0

@@ -57,13 +57,18 @@ func targetWithID(all *ompb.ReplicationTargets, id uint64) *ompb.ReplicationTarg
 	return nil
 }
 
+// changeTargets makes one change to the replication of a bucket: it sets the rules, or adds, changes, removes or
+// resyncs a target.
 func (c *call) changeTargets(b *ompb.BucketInfo, r *ompb.ChangeTargets) (*ompb.Response, error) {
-	defer c.watchSettings(b, bucketsetting.Rules, bucketsetting.Targets)()
+	recordChanges := c.watchSettings(b, bucketsetting.Rules, bucketsetting.Targets)
+	defer recordChanges()
 	all := proto.CloneOf(c.targets(b.Id)) // an error must change nothing
 	t := targetWithID(all, r.Target)
 	err := checkCopied(b)
+	if err != nil {
+		return nil, err
+	}
 	switch {
-	case err != nil:
 	case r.GetRules() != nil:
 		err = c.setRules(b, all, r.GetRules())
 	case r.GetAddress() != nil && r.Target == 0:
@@ -98,9 +103,10 @@ func (c *call) changeTargets(b *ompb.BucketInfo, r *ompb.ChangeTargets) (*ompb.R
 // addTarget adds a target, or changes the one that has this URL and bucket.
 func (c *call) addTarget(b *ompb.BucketInfo, all *ompb.ReplicationTargets,
 	a *ompb.TargetAddress) (*ompb.ReplicationTarget, error) {
-	id := c.index
+	id := c.index // or higher, if this raft entry has added other targets
 	for _, t := range all.Targets {
-		if !t.Removed && t.Address.Url == a.Url && t.Address.Bucket == a.Bucket {
+		sameAddress := t.Address.GetUrl() == a.Url && t.Address.GetBucket() == a.Bucket
+		if sameAddress && !t.Removed {
 			return t, c.setAddress(t, a)
 		}
 		id = max(id, t.Id+1)
@@ -132,7 +138,10 @@ func (c *call) setAddress(t *ompb.ReplicationTarget, a *ompb.TargetAddress) erro
 
 // setRules replaces the rules of all targets. A target whose rules are unchanged keeps its progress.
 func (c *call) setRules(b *ompb.BucketInfo, all *ompb.ReplicationTargets, set *ompb.ChangeTargets_Rules) error {
-	if proto.Size(set)-len(set.Document) > maxRuleBytes || (len(set.Rules) == 0) != (len(set.Document) == 0) {
+	ruleBytes := proto.Size(set) - len(set.Document)
+	hasRules := len(set.Rules) > 0
+	hasDocument := len(set.Document) > 0
+	if ruleBytes > maxRuleBytes || hasRules != hasDocument {
 		return ozerr.New(ozerr.InvalidArgument, "rules need a document, and can have %d bytes", maxRuleBytes)
 	}
 	byTarget := map[uint64][]*ompb.ReplicationRule{}
@@ -157,8 +166,10 @@ func (c *call) setRules(b *ompb.BucketInfo, all *ompb.ReplicationTargets, set *o
 	return nil
 }
 
+// replaceRules gives a target new rules. They all start over, unless they equal the old ones.
 func (c *call) replaceRules(t *ompb.ReplicationTarget, rules []*ompb.ReplicationRule) {
 	same := slices.EqualFunc(t.Rules, rules, func(old, r *ompb.ReplicationRule) bool {
+		// The new rule takes over the progress of the old one, so that only their settings can differ.
 		r.Since = old.Since
 		r.Scanning = old.Scanning
 		return proto.Equal(old, r)
@@ -171,7 +182,7 @@ func (c *call) replaceRules(t *ompb.ReplicationTarget, rules []*ompb.Replication
 	for _, r := range rules {
 		c.beginRule(t, r)
 	}
-	t.Resyncing = t.Resyncing && t.Scan != nil
+	t.Resyncing = t.Resyncing && t.Scan != nil // a resync goes on only if a new rule has begun a scan
 }
 
 // beginRule applies a rule to all future changes, and to existing versions too if the rule asks for that.
@@ -191,13 +202,17 @@ func (c *call) scanFor(t *ompb.ReplicationTarget, rules ...*ompb.ReplicationRule
 		r.Since = c.index
 		r.Scanning = true
 	}
-	t.Scan, t.ScanBeganNs, t.ScanEndedNs, t.Sent, t.SentBytes = &ompb.ScanPosition{}, c.now(), 0, 0, 0
+	t.Scan = &ompb.ScanPosition{}
+	t.ScanBeganNs = c.now()
+	t.ScanEndedNs = 0
+	t.Sent = 0
+	t.SentBytes = 0
 	t.LeftOut = 0
 }
 
-// doubtTargets notes that the targets may have received changes that this state lacks. It starts no scan, because a
-// scan could not tell an object that was lost at a target from an object that a client has deleted there.
-func (c *call) doubtTargets() {
+// markTargetsUnchecked notes that the targets may have received changes that this state lacks. It starts no scan,
+// because a scan could not tell an object that was lost at a target from an object that a client has deleted there.
+func (c *call) markTargetsUnchecked() {
 	for _, all := range allRows(table.Targets.Scan(c.tx, nil, nil)) {
 		all.MarkUnchecked(c.index)
 		c.putTargets(all.Targets[0].BucketId, all)
@@ -210,7 +225,8 @@ func (c *call) removeTargets(b *ompb.BucketInfo) {
 	if len(all.Targets) == 0 {
 		return
 	}
-	defer c.watchSettings(b, bucketsetting.Rules, bucketsetting.Targets)()
+	recordChanges := c.watchSettings(b, bucketsetting.Rules, bucketsetting.Targets)
+	defer recordChanges()
 	for _, t := range all.Targets {
 		t.Removed = true
 		t.Rules = nil
@@ -222,6 +238,7 @@ func (c *call) removeTargets(b *ompb.BucketInfo) {
 	c.putDocument(b, &ompb.BucketDocument{Kind: replicationDocument})
 }
 
+// listTargets returns the targets of a bucket. Without r.Ref, it returns those of all buckets that may have work.
 func (c *call) listTargets(r *ompb.ListTargets) (*ompb.Response, error) {
 	var prefix []byte
 	if r.Ref != nil {
@@ -234,7 +251,11 @@ func (c *call) listTargets(r *ompb.ListTargets) (*ompb.Response, error) {
 	var list []*ompb.ReplicationTarget
 	for _, all := range table.Targets.Scan(c.tx, prefix, nil) {
 		for _, t := range all.Targets {
-			if (r.Ref != nil && !t.Removed) || (r.Ref == nil && (t.Enabled() || t.Waiting > 0)) {
+			listed := !t.Removed
+			if r.Ref == nil {
+				listed = t.Enabled() || t.Waiting > 0
+			}
+			if listed {
 				list = append(list, c.withBacklog(withoutSecret(t)))
 			}
 		}

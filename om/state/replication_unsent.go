@@ -44,16 +44,18 @@ func (c *call) unsentCount(t *ompb.ReplicationTarget, key, id string) (rows, fai
 // countUnsent adds n, which is 1 or -1, to the row counts of the row's version and of the target.
 func (c *call) countUnsent(t *ompb.ReplicationTarget, row *ompb.Unsent, n int) {
 	rows, failed := c.unsentCount(t, row.Key, row.VersionId)
-	rows = rows + uint32(n)
-	t.Waiting = t.Waiting + uint64(n)
+	rows += uint32(n)
+	t.Waiting += uint64(n)
 	if row.Error != "" {
-		failed = failed + uint32(n)
-		t.Failed = t.Failed + uint64(n)
+		failed += uint32(n)
+		t.Failed += uint64(n)
 	}
 	if name := unsentCountRow(t, row.Key, row.VersionId); rows == 0 {
 		table.UnsentCount.Delete(c.tx, name)
 	} else {
-		table.UnsentCount.Put(c.tx, name, binary.BigEndian.AppendUint64(nil, uint64(rows)<<32|uint64(failed)))
+		value := binary.BigEndian.AppendUint32(nil, rows)
+		value = binary.BigEndian.AppendUint32(value, failed)
+		table.UnsentCount.Put(c.tx, name, value)
 	}
 }
 
@@ -75,10 +77,13 @@ func (c *call) takeUnsent(t *ompb.ReplicationTarget, position []byte) *ompb.Unse
 	return nil
 }
 
+// finishUnsent removes the rows that a sender has sent to a target, and moves those with an error to the failed rows.
+// While few rows wait, it also advances the scan of existing versions.
 func (c *call) finishUnsent(r *ompb.FinishUnsent) (*ompb.Response, error) {
-	if len(r.Results) > 1000 || slices.ContainsFunc(r.Results, func(x *ompb.FinishUnsent_Result) bool {
-		return len(x.GetPosition()) != positionSize || checkShort(x.Error) != nil
-	}) {
+	isMalformed := func(result *ompb.FinishUnsent_Result) bool {
+		return len(result.GetPosition()) != positionSize || checkShort(result.Error) != nil
+	}
+	if len(r.Results) > 1000 || slices.ContainsFunc(r.Results, isMalformed) {
 		return nil, ozerr.New(ozerr.InvalidArgument, "want up to 1000 results with a position and a short error")
 	}
 	all := c.targets(r.BucketId)
@@ -87,14 +92,16 @@ func (c *call) finishUnsent(r *ompb.FinishUnsent) (*ompb.Response, error) {
 		return nil, nil
 	}
 	for _, result := range r.Results {
-		switch row := c.takeUnsent(t, result.Position); {
-		case row == nil:
-		case result.Error != "":
+		row := c.takeUnsent(t, result.Position)
+		if row == nil {
+			continue
+		}
+		if result.Error != "" {
 			row.Error = result.Error
 			c.putUnsent(t, row)
-		default:
-			t.Sent = t.Sent + 1
-			t.SentBytes = t.SentBytes + result.Bytes
+		} else {
+			t.Sent++
+			t.SentBytes += result.Bytes
 		}
 	}
 	if t.Scan != nil && t.Waiting-t.Failed < scanBehind {
@@ -116,7 +123,11 @@ func (c *call) listUnsent(r *ompb.ListUnsent) (*ompb.Response, error) {
 
 // firstUnsent returns the first waiting or failed rows after a position.
 func (c *call) firstUnsent(t *ompb.ReplicationTarget, failed bool, after []byte, limit int) []*ompb.Unsent {
-	if (failed && t.Failed == 0) || (!failed && t.Waiting == t.Failed) { // saves a walk over removed rows
+	count := t.Waiting - t.Failed // Waiting includes the failed rows
+	if failed {
+		count = t.Failed
+	}
+	if count == 0 { // saves a walk over removed rows
 		return nil
 	}
 	prefix := unsentRows(t, failed)
@@ -126,9 +137,12 @@ func (c *call) firstUnsent(t *ompb.ReplicationTarget, failed bool, after []byte,
 
 // withBacklog adds the age of the oldest row, the first failure and LostDeletions to t.
 func (c *call) withBacklog(t *ompb.ReplicationTarget) *ompb.ReplicationTarget {
-	// The id of a target is the raft index at which it was added.
+	// The id of a target is the raft index at which it was added. So this asks whether the history has evicted an
+	// unsent removal that was made since then.
 	t.LostDeletions = t.Id < table.Histories.Get(c.tx, table.U64(t.BucketId)).GetThinnedUnsent()
-	for _, row := range slices.Concat(c.firstUnsent(t, false, nil, 1), c.firstUnsent(t, true, nil, 1)) {
+	firstWaiting := c.firstUnsent(t, false, nil, 1)
+	firstFailed := c.firstUnsent(t, true, nil, 1)
+	for _, row := range slices.Concat(firstWaiting, firstFailed) {
 		t.OldestNs = min(cmp.Or(t.OldestNs, row.TimeNs), row.TimeNs)
 		if row.Error != "" {
 			t.Failure = fmt.Sprintf("%.200q: %s", row.Key, row.Error)

@@ -13,16 +13,19 @@ const RoutineLevel = 2
 // maxRoutines is how many routines of a bucket are stored. Every deletion rewrites the row that has them.
 const maxRoutines = 16
 
-// noteRoutine adds a routine, in place of the record of the same change while that was smaller.
+// noteRoutine stores a routine: a large change by a user, after which similar changes raise no alarm. A change is
+// reported again as it grows, so the new record replaces the smaller ones.
 func (c *call) noteRoutine(r *ompb.NoteRoutine) (*ompb.Response, error) {
 	h := table.Histories.Get(c.tx, table.U64(r.BucketId))
 	if h == nil || r.Routine == nil {
 		return nil, nil
 	}
 	h.Routines = slices.DeleteFunc(h.Routines, func(old *ompb.Routine) bool {
-		return old.User == r.Routine.User && old.Objects <= r.Routine.Objects && old.FromNs >= r.Routine.FromNs
+		isCovered := old.Objects <= r.Routine.Objects && old.FromNs >= r.Routine.FromNs
+		return old.User == r.Routine.User && isCovered
 	})
-	h.Routines = append(h.Routines[max(len(h.Routines)+1-maxRoutines, 0):], r.Routine)
+	excess := max(len(h.Routines)+1-maxRoutines, 0)
+	h.Routines = append(h.Routines[excess:], r.Routine)
 	c.putHistory(r.BucketId, h)
 	return nil, nil
 }

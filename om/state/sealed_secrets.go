@@ -69,7 +69,8 @@ func sealedFields(content proto.Message) (fields []sealedField) {
 	return slices.DeleteFunc(fields, func(field sealedField) bool { return len(*field.value) == 0 })
 }
 
-// replaceSecrets raises no version of a document, because the secrets themselves stay the same.
+// replaceSecrets stores secrets that were encrypted again with a newer secret key, unless they have changed meanwhile.
+// It raises no version of a document, because the secrets themselves stay the same.
 func (c *call) replaceSecrets(r *ompb.ReplaceSecrets) (*ompb.Response, error) {
 	for _, secret := range r.Replacements {
 		if len(secret.Sealed) != len(secret.OldSealed) || len(secret.Row) > maxSealed {
@@ -104,7 +105,8 @@ func withSecret[M proto.Message](content M, secret *ompb.ReplaceSecrets_Replacem
 	changed = proto.CloneOf(content)
 	for _, field := range sealedFields(changed) {
 		if bytes.Equal(*field.value, secret.OldSealed) {
-			*field.value, found = secret.Sealed, true
+			*field.value = secret.Sealed
+			found = true
 		}
 	}
 	return changed, found

@@ -12,7 +12,8 @@ import (
 
 // Setting returns the present value of one of bucketsetting.Names.
 func Setting(tx *table.Txn, b *ompb.BucketInfo, name string) *ompb.Setting {
-	switch c := (&call{tx: tx}); name {
+	c := &call{tx: tx}
+	switch name {
 	case bucketsetting.Quota:
 		return c.usage(bucketUsage(b)).QuotaSetting()
 	case bucketsetting.Targets:
@@ -54,9 +55,12 @@ func (c *call) defaultSince(b *ompb.BucketInfo, index uint64) *ompb.ObjectLock {
 	}
 	it := table.SettingChanges.Iter(c.tx, table.VersionsKey(b.Id, bucketsetting.ObjectLock))
 	defer it.Close()
-	if it.Seek(table.PastKey(b.Id, bucketsetting.ObjectLock, index+1, 0)) &&
-		!proto.Equal(table.SettingChanges.Decode(it).Before.GetProperty().GetObjectLock(), b.ObjectLock) {
-		return nil
+	// The first change after the index has recorded the value at the index.
+	if it.Seek(table.PastKey(b.Id, bucketsetting.ObjectLock, index+1, 0)) {
+		earlier := table.SettingChanges.Decode(it).Before.GetProperty().GetObjectLock()
+		if !proto.Equal(earlier, b.ObjectLock) {
+			return nil
+		}
 	}
 	return b.ObjectLock
 }

@@ -31,7 +31,9 @@ func (c *call) checkOutsideSnapshots(b *ompb.BucketInfo, why cause, key string) 
 		return nil
 	}
 	name, _, inside := strings.Cut(rest, "/")
-	if inside && table.Snapshots.Has(c.tx, table.ObjectKey(b.Id, name)) && c.checkFolderEmpty(b, name) == nil {
+	inSnapshot := inside && table.Snapshots.Has(c.tx, table.ObjectKey(b.Id, name))
+	// A folder with stored objects hides the snapshot already, and so is an ordinary folder.
+	if inSnapshot && c.checkFolderEmpty(b, name) == nil {
 		return ozerr.New(ozerr.InvalidRequest, "%s%s/ shows an earlier state of the bucket, which cannot be changed",
 			snapshotRoot, name)
 	}
@@ -39,7 +41,9 @@ func (c *call) checkOutsideSnapshots(b *ompb.BucketInfo, why cause, key string) 
 		return nil
 	}
 	// The first object in the folder would hide the list of snapshots.
-	if h := c.history(b); (h.Snapshots > 0 || h.Schedule != nil) && c.checkFolderEmpty(b, "") == nil {
+	h := c.history(b)
+	usesSnapshots := h.Snapshots > 0 || h.Schedule != nil
+	if usesSnapshots && c.checkFolderEmpty(b, "") == nil {
 		return ozerr.New(ozerr.InvalidRequest, "%s shows the snapshots of the bucket, and takes no objects",
 			snapshotRoot)
 	}
@@ -72,7 +76,7 @@ func (c *call) lockSnapshot(b *ompb.BucketInfo, r *ompb.LockSnapshot) (*ompb.Res
 		return nil, lockedError(s)
 	}
 	s.LockedUntilNs = r.UntilNs
-	s.Schedule = ""
+	s.Schedule = "" // a locked snapshot stays: it leaves the rotation, and loses its expiry
 	return c.putSnapshot(b, s, 0)
 }
 
@@ -106,7 +110,13 @@ func (c *call) keepsFewer(b *ompb.BucketInfo, kind string, n, old uint32) bool {
 			taken++
 		}
 	}
-	ends := n == 0 && old > 0
-	resumes := n > 0 && old == 0 && taken > 0 // the snapshots of an ended schedule would otherwise stay
-	return ends || resumes || (n > 0 && n != old && n < max(old, taken))
+	switch {
+	case n == old:
+		return false
+	case n == 0: // the schedule ends
+		return true
+	case old == 0: // the schedule resumes, and will delete snapshots that would otherwise stay
+		return taken > 0
+	}
+	return n < max(old, taken)
 }

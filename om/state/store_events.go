@@ -71,7 +71,9 @@ func (c *call) event(b *ompb.BucketInfo, event string, k *ompb.KeyInfo) *ompb.Ev
 
 func (c *call) putEvent(b *ompb.BucketInfo, r *notification.Rule, event string, k *ompb.KeyInfo) {
 	e := c.event(b, event, k)
-	e.Ordinal, e.Target, e.ConfigId = c.tx.Ordinal(c.index), notification.Target(r.Arn), r.Id
+	e.Ordinal = c.tx.Ordinal(c.index)
+	e.Target = notification.Target(r.Arn)
+	e.ConfigId = r.Id
 	table.Events.Put(c.tx, table.EventKey(e.Target, e.Index, e.Ordinal), e)
 	c.charge(eventCost + proto.Size(e.Meta)/metaPerBlock)
 }
@@ -82,7 +84,8 @@ func checkNotification(c *notification.Config) error {
 			maxNotifications)
 	}
 	for _, r := range c.Targets {
-		if len(r.Id) > maxName || len(r.Arn) > maxARN || len(r.Events) > maxRuleEvents {
+		tooLong := len(r.Id) > maxName || len(r.Arn) > maxARN
+		if tooLong || len(r.Events) > maxRuleEvents {
 			return ozerr.New(ozerr.InvalidArgument,
 				"a notification rule has an id or ARN that is too long, or too many events")
 		}

@@ -13,7 +13,9 @@ import (
 // past versions.
 func (c *call) keepDeleted(b *ompb.BucketInfo) {
 	h := c.history(b)
-	h.Deleted, h.DeletedNs, h.DeletedBy = proto.CloneOf(b), c.now(), c.actor()
+	h.Deleted = proto.CloneOf(b)
+	h.DeletedNs = c.now()
+	h.DeletedBy = c.actor()
 	c.putOrForget(b.Id, h)
 }
 
@@ -49,13 +51,18 @@ func (c *call) deletedBucket(id uint64) (*ompb.BucketInfo, error) {
 	return nil, ozerr.New(ozerr.BucketNotFound, "there is no deleted bucket with the id %d", id)
 }
 
+// isExpiringFork reports whether a bucket is a fork that will expire, because no lasting snapshot keeps it.
+func isExpiringFork(h *ompb.BucketHistory) bool {
+	return h.ExpiresNs != 0 && h.Snapshots == h.ExpiringSnapshots
+}
+
 // predecessor returns the deleted bucket with an id, if its objects can be brought back into b.
 func (c *call) predecessor(b *ompb.BucketInfo, id uint64) (*ompb.BucketInfo, error) {
 	deleted, err := c.deletedBucket(id)
 	if err == nil && deleted.Owner != b.Owner {
 		return nil, ozerr.New(ozerr.WrongBucketOwner, "the deleted bucket %s had another owner", deleted.Name)
 	}
-	if h := c.history(b); err == nil && h.ExpiresNs != 0 && h.Snapshots == h.ExpiringSnapshots {
+	if h := c.history(b); err == nil && isExpiringFork(h) {
 		return nil, ozerr.New(ozerr.InvalidBucketState, "bucket %s is a fork that expires with all its objects: "+
 			"delete it first, or take a snapshot of it", b.Name)
 	}
@@ -71,15 +78,15 @@ func (c *call) listDeletedBuckets(r *ompb.ListDeletedBuckets) (*ompb.Response, e
 	// A new user with the name of a deleted one must not get that user's data.
 	since := table.Users.Get(c.tx, []byte(r.Owner)).GetCreatedNs()
 	for _, h := range table.Histories.Scan(c.tx, nil, append(table.U64(r.AfterId), 0)) {
-		b, name := h.Deleted, h.Deleted.GetName()
-		if r.Volume == "" {
-			name = b.S3Name()
-		}
-		if b == nil || cmp.Or(r.Volume, b.Volume) != b.Volume || cmp.Or(r.Bucket, name) != name ||
-			cmp.Or(r.Owner, b.Owner) != b.Owner || h.DeletedNs < since {
+		b := h.Deleted
+		if b == nil || h.DeletedNs < since {
 			continue
 		}
-		if list.Truncated = len(list.Buckets) == limit; list.Truncated {
+		if !selectsDeleted(r, b) {
+			continue
+		}
+		if len(list.Buckets) == limit {
+			list.Truncated = true
 			break
 		}
 		b.History = c.historyInfo(b)
@@ -88,6 +95,20 @@ func (c *call) listDeletedBuckets(r *ompb.ListDeletedBuckets) (*ompb.Response, e
 	return &ompb.Response{Result: &ompb.Response_Buckets{Buckets: list}}, nil
 }
 
+// selectsDeleted reports whether b passes the filters of r. Without a volume, r.Bucket is a name in S3.
+func selectsDeleted(r *ompb.ListDeletedBuckets, b *ompb.BucketInfo) bool {
+	passes := func(filter, value string) bool { return filter == "" || filter == value }
+	if !passes(r.Owner, b.Owner) {
+		return false
+	}
+	if r.Volume == "" {
+		return passes(r.Bucket, b.S3Name())
+	}
+	return r.Volume == b.Volume && passes(r.Bucket, b.Name)
+}
+
+// undeleteBucket brings back a deleted bucket with its settings, under r.Name if that is set. The bucket is empty until
+// an undo restores its objects.
 func (c *call) undeleteBucket(r *ompb.UndeleteBucket) (*ompb.Response, error) {
 	b, err := c.deletedBucket(r.Id)
 	if err != nil {
@@ -98,11 +119,16 @@ func (c *call) undeleteBucket(r *ompb.UndeleteBucket) (*ompb.Response, error) {
 		b.Link = ""
 	}
 	b.ModifiedNs = c.now()
+	// The name must pass the checks of a new bucket. A different name in S3, the link, must be free too.
 	create := &ompb.CreateBucket{Volume: b.Volume, Bucket: b.Name, S3: b.S3 && b.Link == ""}
 	if err := c.checkCreateBucket(create); err != nil {
 		return nil, err
 	}
-	if c.bucketWithName(create) != nil || (b.Link != "" && !c.s3NameAvailable(b.Link)) {
+	isTaken := c.bucketWithName(create) != nil
+	if !isTaken && b.Link != "" {
+		isTaken = !c.s3NameAvailable(b.Link)
+	}
+	if isTaken {
 		return nil, ozerr.New(ozerr.BucketAlreadyExists, "bucket %s exists again: choose another name", b.Name)
 	}
 	v, err := c.volumeFor(create, b.Owner)

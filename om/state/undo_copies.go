@@ -11,7 +11,8 @@ import (
 // isCopy reports whether the writer of v chose its date or its id. v may be nil, but must be more than just a head.
 func isCopy(v *ompb.KeyInfo) bool {
 	_, own := parseVersionID(v.GetVersionId())
-	return v.GetImported() || (v.GetVersionId() != "" && !own)
+	hasForeignID := v.GetVersionId() != "" && !own
+	return v.GetImported() || hasForeignID
 }
 
 // hasLostID reports whether an earlier undo restored a past version under a new id, because its own id was taken.
@@ -39,7 +40,7 @@ func (c *call) removeCopy(b *ompb.BucketInfo, r *ompb.KeyToRestore) error {
 		return nil
 	case !isCopy(v):
 		return ozerr.New(ozerr.InvalidRequest, "an undo removes only versions that are copies from another store")
-	case !r.Noncurrent && c.isNewest(b, v):
+	case !r.Noncurrent && c.isNewest(b, v): // a delete marker keeps older versions from becoming current
 		return c.change(b, c.cause(),
 			edit{old: v, new: c.newMarker(r.Key), getsID: true, event: notification.RemovedMarker})
 	}

@@ -30,6 +30,7 @@ func (k *undoKey) past(end undoplan.Position) pastVersion {
 	return pastVersion{k.source.Id, k.name, position{end.Index, end.Ordinal}}
 }
 
+// Period returns the past version that was removed at a position, with its removal. It caches the last result.
 func (k *undoKey) Period(end undoplan.Position) undoplan.Period {
 	if k.last.End != end {
 		k.last = undoplan.Period{
@@ -54,6 +55,7 @@ func (k *undoKey) Truncated(end undoplan.Position, index uint64) *ompb.KeyInfo {
 	return withoutBody(withoutAppends(cmp.Or(k.complete(end), &ompb.KeyInfo{}), index))
 }
 
+// LostMarkerAt reports whether a client erased a delete marker of the key at a raft index.
 func (k *undoKey) LostMarkerAt(index uint64) bool {
 	it := table.Past.Iter(k.c.tx, table.VersionsKey(k.source.Id, k.name))
 	defer it.Close()

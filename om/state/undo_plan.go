@@ -25,6 +25,8 @@ type undoPage struct {
 	warnings undowarning.List
 }
 
+// planUndo returns a page of the steps of an undo, and changes nothing. r.CountNewer, if set, is the raft index at
+// which an undo began; the page then only counts the newer objects that this undo keeps.
 func (c *call) planUndo(b *ompb.BucketInfo, r *ompb.PlanUndo) (*ompb.Response, error) {
 	u := &undoPage{c: c, r: r, bucket: b, source: b, limit: newPageLimit(r.Limit), plan: &ompb.UndoPlan{}}
 	u.Undo = undoplan.Undo{
@@ -79,25 +81,39 @@ func (u *undoPage) resolve() (err error) {
 			return err
 		}
 	}
-	if !r.AcceptIncomplete && (r.Exact || u.Purpose == undoplan.BringBack) {
-		u.At, err = c.resolve(u.source, r.At)
-	} else if u.At, u.Incomplete, err = c.resolveWhatIsLeft(u.source, r.At); err == nil && r.Exact {
-		if err = c.checkInWindow(u.source, r.At, u.At); err != nil {
-			return ozerr.Wrap(ozerr.HistoryExpired, err,
-				"an exact undo cannot tell which keys are new; without --exact, the undo brings back what is left")
+	refills := u.Purpose == undoplan.Refill || u.Purpose == undoplan.RefillLast
+	if r.AcceptIncomplete || refills {
+		u.At, u.Incomplete, err = c.resolveWhatIsLeft(u.source, r.At)
+		if err == nil && r.Exact {
+			if err := c.checkInWindow(u.source, r.At, u.At); err != nil {
+				return ozerr.Wrap(ozerr.HistoryExpired, err,
+					"an exact undo cannot tell which keys are new; without --exact, the undo brings back what is left")
+			}
 		}
+	} else {
+		u.At, err = c.resolve(u.source, r.At)
 	}
 	if u.Until < u.At {
 		return ozerr.New(ozerr.InvalidArgument, "the period of the undo ends before it begins")
 	}
-	h := c.history(u.source)
+	u.assessHistory()
+	return err
+}
+
+// assessHistory records what the history may lack for this undo, after purges, evictions and expiry.
+func (u *undoPage) assessHistory() {
+	r := u.r
+	h := u.c.history(u.source)
 	u.PastVersioned = u.source.Versioning != ""
 	u.Thinned = h.ThinnedIndex
 	u.DeletedBy = cmp.Or(h.DeletedBy, r.DeletedBy)
-	purged := !u.ToSnapshot && u.At < h.PurgedIndex // a purged key would seem to be a new one
+	purged := !u.ToSnapshot && u.At < h.PurgedIndex
 	// Undoing one user's changes also restores versions that other users wrote after u.At.
 	evicted := r.By != "" && u.At < h.ThinnedOthers
-	u.Incomplete = u.Incomplete || (r.Exact && purged) || evicted
+	misleading := r.Exact && purged // an exact undo would take a purged key for a new one
+	if evicted || misleading {
+		u.Incomplete = true
+	}
 	// After a purge, any undo may bring back only a part of a table.
 	u.plan.Incomplete = purged
 	u.plan.LostVersions = h.ThinnedFrom <= u.At && u.At < h.ThinnedErased // snapshots keep no noncurrent versions
@@ -106,14 +122,15 @@ func (u *undoPage) resolve() (err error) {
 	if hasExpired(h, u.At) {
 		u.Existed = max(u.At, h.OldestIndex)
 	}
-	return err
 }
 
 // lacksNewObjects reports whether objects may have been evicted that were both written and removed in the period. They
 // belong to no state that an exact undo or a snapshot names, but any other undo would bring them back.
 func (u *undoPage) lacksNewObjects() bool {
 	h := u.c.history(u.source)
-	return !u.r.Exact && !u.ToSnapshot && u.At < h.ThinnedIndex && h.ThinnedFrom < u.Until
+	restoresOneState := u.r.Exact || u.ToSnapshot
+	thinnedInPeriod := u.At < h.ThinnedIndex && h.ThinnedFrom < u.Until
+	return thinnedInPeriod && !restoresOneState
 }
 
 // addKeys fills the page, beginning with a step of the key first. It looks at the keys that have past versions, and for
@@ -128,15 +145,16 @@ func (u *undoPage) addKeys(first string, from undoplan.Cursor) {
 	if u.r.Exact || u.r.CountNewer != 0 {
 		versions.seekKey(first)
 	}
-	for examined := 0; (inPast || versions.key() != "") && u.plan.Next == nil; examined++ {
+	hasMoreKeys := func() bool { return inPast || versions.key() != "" }
+	for examined := 0; hasMoreKeys() && u.plan.Next == nil; examined++ {
 		key := undoplan.Key{Name: versions.key()}
 		if inPast {
 			key.Name = firstKey(key.Name, table.Past.Name(past))
 		}
-		if u.r.SingleKey && key.Name != u.r.Prefix { // a key is the first one with its prefix
+		if u.r.SingleKey && key.Name != u.r.Prefix { // the wanted key sorts first, so it cannot come later
 			return
 		}
-		if key.Name != first {
+		if key.Name != first { // the cursor applies only to the key in which the previous page ended
 			from = undoplan.Cursor{}
 		}
 		if examined >= maxExamined || u.limit.reached(len(u.plan.Steps)) {
@@ -180,7 +198,7 @@ func (u *undoPage) countKey(key undoplan.Key) {
 	}
 }
 
-// addKey adds the steps of a key for which the page has room. The page with the key's first step gets its warnings.
+// addKey adds the steps of a key that fit into the page. The page with the key's first step gets its warnings.
 func (u *undoPage) addKey(key undoplan.Key, from undoplan.Cursor) {
 	decision, current := u.decide(key, from)
 	u.plan.Incomplete = u.plan.Incomplete || decision.Incomplete
@@ -194,10 +212,10 @@ func (u *undoPage) addKey(key undoplan.Key, from undoplan.Cursor) {
 		case u.limit.reached(len(u.plan.Steps)):
 			u.endBefore(key.Name, cursor)
 			return
-		case cursor.Copy != (undoplan.Order{}):
+		case cursor.Copy != (undoplan.Order{}): // the step removes a copy from another store
 			step.Restore.CopyOrder = orderOf(step.Version).bytes()
 			step.Refusal = errorResponse(u.c.checkKept(u.bucket, step.Version, present))
-		case !u.Versioned:
+		case !u.Versioned: // the step replaces or deletes the current version
 			step.Refusal = errorResponse(u.c.checkKept(u.bucket, current, present))
 		}
 		step.RemovedBy = ompb.UserName(step.RemovedBy)
@@ -215,14 +233,14 @@ func (u *undoPage) endBefore(key string, next undoplan.Cursor) {
 
 // resume takes Began from a token of endBefore, and returns the first step of the page.
 func (u *undoPage) resume(token []byte) (key string, from undoplan.Cursor) {
-	const n = 8 + orderSize + positionSize
-	if len(token) <= n {
+	const keyOffset = 8 + orderSize + positionSize // after Began, Cursor.Copy and Cursor.Erased
+	if len(token) <= keyOffset {
 		return "", from
 	}
 	u.Began = binary.BigEndian.Uint64(token)
 	copied := decodeOrder(token[8:])
-	erased := lastPosition(token[:n])
-	return string(token[n:]), undoplan.Cursor{
+	erased := lastPosition(token[:keyOffset])
+	return string(token[keyOffset:]), undoplan.Cursor{
 		Copy:   undoplan.Order{Ns: copied.ns, Serial: copied.serial},
 		Erased: undoplan.Position{Index: erased.index, Ordinal: erased.ordinal},
 	}

@@ -23,8 +23,8 @@ func (c *call) restoreKeys(b *ompb.BucketInfo, r *ompb.RestoreKeys) (*ompb.Respo
 	out := &ompb.RestoreResults{BeforeIndex: c.index - 1, Actor: c.actor()}
 	var err error
 	for _, k := range r.Keys {
-		c.moved = 0
-		if !errors.Is(err, ozerr.Unavailable) {
+		c.moved = 0                             // for reserveMoves, each key is a request of its own
+		if !errors.Is(err, ozerr.Unavailable) { // once the entry is full, all further keys get that error
 			err = c.restore(b, k)
 		}
 		if len(out.Errors) == 0 && errors.Is(err, ozerr.Unavailable) {
@@ -57,7 +57,7 @@ func (c *call) restore(b *ompb.BucketInfo, r *ompb.KeyToRestore) error {
 	switch {
 	case v == nil && !r.Delete:
 		return ozerr.New(ozerr.HistoryExpired, "the soft-deleted object no longer exists")
-	case r.Noncurrent && (b.Versioning == "" || r.DeletedId != 0 || r.Delete), !r.Noncurrent && v.GetDeleteMarker():
+	case !isPossibleStep(b, r, v):
 		return ozerr.New(ozerr.InvalidRequest, "the soft-deleted object cannot be restored in this way")
 	case r.Noncurrent && c.hasLostID(b, v):
 		return c.returnID(b, v)
@@ -80,21 +80,35 @@ func (c *call) restore(b *ompb.BucketInfo, r *ompb.KeyToRestore) error {
 	return c.change(b, why, c.makeCurrent(b, v, r)...)
 }
 
+// isPossibleStep reports whether the step r suits the bucket and the past version v, which may be nil.
+func isPossibleStep(b *ompb.BucketInfo, r *ompb.KeyToRestore, v *ompb.KeyInfo) bool {
+	if !r.Noncurrent {
+		return !v.GetDeleteMarker()
+	}
+	// A noncurrent version can only return to its own bucket, which needs versioning for that.
+	canReturn := b.Versioning != "" && r.DeletedId == 0
+	return canReturn && !r.Delete
+}
+
 // makeCurrent returns the edits that make the content of a past version current in a bucket with versioning. Appends
 // are cut off only in a new copy, because a truncated original would keep the whole version from returning.
 func (c *call) makeCurrent(b *ompb.BucketInfo, whole *ompb.KeyInfo, r *ompb.KeyToRestore) (edits []edit) {
 	v := withoutAppends(proto.CloneOf(whole), cmp.Or(r.AtIndex, present))
+	// A target of replication that gets no removals still has the past versions. Only a new version above the order
+	// atTarget becomes current there.
 	var atTarget int64
 	if c.targetKeepsVersions(b, v.Key) {
 		atTarget = c.latestPastOrder(b, v.Key)
 	}
-	if r.DeletedId == 0 && !r.OnlyContent {
+	if r.DeletedId == 0 && !r.OnlyContent { // the version itself returns, with its id and its order
 		var marker *ompb.KeyInfo
 		top := c.newest(b, v.Key)
 		if top.GetDeleteMarker() && orderOf(v).older(orderOf(top)) {
-			marker, top = latest(c.findByOrder(b, v.Key, orderOf(top))), c.nextOlder(b, top)
+			marker = latest(c.findByOrder(b, v.Key, orderOf(top)))
+			top = c.nextOlder(b, top)
 		}
-		onTop := (orderOf(top).older(orderOf(v)) && whole.SameObject(v)) || top.SameObject(v)
+		returnsOnTop := orderOf(top).older(orderOf(v)) && whole.SameObject(v)
+		onTop := returnsOnTop || top.SameObject(v)
 		if onTop && atTarget == 0 {
 			return c.putBack(b, whole, marker) // at most a delete marker hides the content
 		}
@@ -115,18 +129,20 @@ func (c *call) latestPastOrder(b *ompb.BucketInfo, key string) (ns int64) {
 	return ns
 }
 
-// putBack returns an edit that restores v to its place among the versions of its key, unless v is already there. If
+// putBack returns an edit that restores v to its order among the versions of its key, unless v is already there. If
 // marker is not nil, the edit also removes that delete marker.
 func (c *call) putBack(b *ompb.BucketInfo, v, marker *ompb.KeyInfo) []edit {
 	e := edit{old: marker}
 	if c.findByOrder(b, v.Key, orderOf(v)) == nil {
 		// Another version may have taken the id in the meantime.
 		if holder := c.find(b, v.Key, versionName(v)); holder != nil && !holder.SameVersion(marker) {
-			v.FormerId, v.VersionId = cmp.Or(v.FormerId, v.VersionId), c.freeVersionID(b, v)
+			v.FormerId = cmp.Or(v.FormerId, v.VersionId)
+			v.VersionId = c.freeVersionID(b, v)
 		}
 		e.new = v
 	}
-	if e.new != nil && marker == nil && !v.DeleteMarker { // without the marker, promote reports the version
+	addsObject := e.new != nil && !v.DeleteMarker
+	if addsObject && marker == nil { // if a marker is removed, promote sends the event
 		e.event = notification.CreatedCopy
 	}
 	if e.old == nil && e.new == nil {
@@ -140,10 +156,14 @@ func (c *call) putBack(b *ompb.BucketInfo, v, marker *ompb.KeyInfo) []edit {
 func (c *call) putBackBelowLaterWrites(b *ompb.BucketInfo, v *ompb.KeyInfo) []edit {
 	edits := c.putBack(b, v, nil)
 	top := c.findByOrder(b, v.Key, orderOf(c.newest(b, v.Key)))
-	switch {
-	case top == nil || top.Imported || top.Serial <= v.Serial || !orderOf(top).older(orderOf(v)):
+	if top == nil || top.Imported {
 		return edits
-	case top.DeleteMarker:
+	}
+	hidesLaterWrite := top.Serial > v.Serial && orderOf(top).older(orderOf(v))
+	if !hidesLaterWrite {
+		return edits
+	}
+	if top.DeleteMarker {
 		return append(edits, edit{new: c.newMarker(v.Key), getsID: true, event: notification.RemovedMarker})
 	}
 	return append(edits, edit{new: c.restoredCopy(b, top, true), getsID: true, event: notification.CreatedCopy})
@@ -171,7 +191,10 @@ func (c *call) restoredCopy(b *ompb.BucketInfo, v *ompb.KeyInfo, renewed bool) *
 func (c *call) checkKept(b *ompb.BucketInfo, v *ompb.KeyInfo, index uint64) error {
 	h := c.history(b)
 	inSnapshot := isCurrent(v) && pinned(h, max(v.CurrentSince, v.Generation), index)
-	if v == nil || v.DeleteMarker || c.windowOpen(h) || inSnapshot {
+	if v == nil || v.DeleteMarker {
+		return nil
+	}
+	if c.windowOpen(h) || inSnapshot {
 		return nil
 	}
 	return ozerr.New(ozerr.InvalidBucketState,
@@ -194,15 +217,17 @@ func (c *call) hadOtherContent(b *ompb.BucketInfo, r *ompb.KeyToRestore, v *ompb
 // public grants are removed from the version's ACL.
 func (c *call) toRestore(b *ompb.BucketInfo, r *ompb.KeyToRestore) *ompb.KeyInfo {
 	past := pastVersion{cmp.Or(r.DeletedId, b.Id), r.Key, position{r.RemovedIndex, r.RemovedOrdinal}}
-	rows, row := table.Past, past.row()
-	if r.RemovedIndex == 0 {
-		rows, row = table.Keys, table.ObjectKey(b.Id, r.Key)
+	rows := table.Past
+	row := past.row()
+	if r.RemovedIndex == 0 { // the step cuts appends off the current version
+		rows = table.Keys
+		row = table.ObjectKey(b.Id, r.Key)
 	}
 	v := rows.Get(c.tx, row)
 	if v == nil {
 		return nil
 	}
-	if r.DeletedId != 0 {
+	if r.DeletedId != 0 { // the version comes from a deleted bucket, whose locks do not apply in b
 		if _, err := c.predecessor(b, r.DeletedId); err != nil {
 			return nil
 		}

@@ -33,7 +33,9 @@ func noUpload(id string) error {
 // findUpload returns an upload. Its info is nil if it is completed or aborted, or has never existed.
 func (c *call) findUpload(b *ompb.BucketInfo, key, id string) (*upload, error) {
 	raw, err := hex.DecodeString(id)
-	if err != nil || len(raw) != table.UploadIDSize || hex.EncodeToString(raw) != id || len(key) > maxKey {
+	isLowerHex := err == nil && hex.EncodeToString(raw) == id
+	validLengths := len(raw) == table.UploadIDSize && len(key) <= maxKey
+	if !isLowerHex || !validLengths {
 		return nil, noUpload(id)
 	}
 	u := &upload{bucket: b, key: key, id: raw}
@@ -43,7 +45,9 @@ func (c *call) findUpload(b *ompb.BucketInfo, key, id string) (*upload, error) {
 
 // full returns the upload for a response, with bucket, key and id.
 func (u *upload) full() *ompb.UploadInfo {
-	u.info.Bucket, u.info.Key, u.info.UploadId = u.bucket, u.key, hex.EncodeToString(u.id)
+	u.info.Bucket = u.bucket
+	u.info.Key = u.key
+	u.info.UploadId = hex.EncodeToString(u.id)
 	return u.info
 }
 
@@ -62,6 +66,7 @@ func (c *call) createUpload(b *ompb.BucketInfo, r *ompb.CreateUpload) (*ompb.Res
 	if len(c.req.Entropy) != 16 {
 		return nil, ozerr.New(ozerr.InvalidRequest, "the request has %d bytes of entropy, not 16", len(c.req.Entropy))
 	}
+	// The id begins with the time, so that the uploads of a key are listed in the order of their initiation.
 	id := append(binary.BigEndian.AppendUint64(nil, uint64(c.now())), c.req.Entropy...)
 	u := &upload{bucket: b, key: r.Key, id: id, info: &ompb.UploadInfo{
 		InitiatedNs: c.now(), Owner: c.req.User, Meta: r.Meta,
@@ -101,7 +106,8 @@ func (c *call) commitPart(u *upload, r *ompb.CommitPart) (*ompb.Response, error)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.checkBlocks(r.Blocks, storedSize(u.info.Encryption, r.Size), u.info.Encryption == nil); err != nil {
+	mayShareBlocks := u.info.Encryption == nil // a slice of encrypted bytes could not be decrypted
+	if err := c.checkBlocks(r.Blocks, storedSize(u.info.Encryption, r.Size), mayShareBlocks); err != nil {
 		return nil, err
 	}
 	// A block that was deleted long ago has no row, and so would look like a new one.

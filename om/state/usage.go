@@ -124,8 +124,8 @@ func BucketUsage(tx *table.Txn, b *ompb.BucketInfo) *ompb.Usage {
 // TotalUsage returns the bytes and the objects of all buckets. It reads one row for each volume.
 func TotalUsage(tx *table.Txn) (bytes, objects uint64) {
 	for _, u := range table.Usage.Scan(tx, volumeUsage(""), nil) {
-		bytes = bytes + u.Bytes
-		objects = objects + u.Objects
+		bytes += u.Bytes
+		objects += u.Objects
 	}
 	return bytes, objects
 }

@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
@@ -60,7 +61,7 @@ func (c *call) setUser(r *ompb.SetUser) (*ompb.Response, error) {
 	case r.IfNoSecret && len(old.GetSealedSecret()) > 0:
 		return nil, ozerr.New(ozerr.SecretAlreadyShown,
 			"user %s already has a secret, which was shown when it was created", r.Name)
-	case r.SealedSecret != nil && len(r.SealedSecret) == 0 && len(old.GetSealedSecret()) == 0:
+	case revokesSecret(r) && len(old.GetSealedSecret()) == 0:
 		return nil, ozerr.New(ozerr.UserNotFound, "user %s has no secret", r.Name)
 	}
 	if err := c.checkEmail(r.Name, r.GetEmail()); err != nil {
@@ -90,6 +91,9 @@ func (c *call) setUser(r *ompb.SetUser) (*ompb.Response, error) {
 	return response, nil
 }
 
+// revokesSecret reports whether a request sets an empty secret. A nil secret leaves the old one as it is.
+func revokesSecret(r *ompb.SetUser) bool { return r.SealedSecret != nil && len(r.SealedSecret) == 0 }
+
 // newUser returns a new user, whose row the caller stores.
 func (c *call) newUser(name string) *ompb.UserInfo {
 	u := &ompb.UserInfo{
@@ -116,15 +120,27 @@ func (c *call) checkUser(r *ompb.SetUser) error {
 
 // validUserName reports whether name can be an access key in headers and ARNs.
 func validUserName(name string) bool {
-	return name != "" && len(name) <= maxUserName && name != identity.Anonymous &&
-		!strings.ContainsFunc(name, func(c rune) bool { return c <= ' ' || c > '~' || c == ',' || c == ':' })
+	isSpaceOrNotASCII := func(c rune) bool { return c <= ' ' || c > '~' }
+	if strings.ContainsFunc(name, isSpaceOrNotASCII) || strings.ContainsAny(name, ",:") {
+		return false
+	}
+	return isPossibleName(name)
+}
+
+// isPossibleName checks the rules for the names of users that do not concern single characters.
+func isPossibleName(name string) bool {
+	validLength := name != "" && len(name) <= maxUserName
+	return validLength && name != identity.Anonymous
 }
 
 // validIAMName is validUserName for the users and access keys of IAM. As on MinIO, they may also have colons and
 // letters outside ASCII, because their names come last in ARNs.
 func validIAMName(name string) bool {
-	return name != "" && len(name) <= maxUserName && name != identity.Anonymous && validText(name) &&
-		!strings.ContainsFunc(name, func(c rune) bool { return c == ' ' || c == ',' || (c > '~' && c <= '\u00a0') })
+	isInvisible := func(c rune) bool { return c > '~' && c <= '\u00a0' } // control characters and the no-break space
+	if strings.ContainsFunc(name, isInvisible) || strings.ContainsAny(name, " ,") {
+		return false
+	}
+	return isPossibleName(name) && validText(name)
 }
 
 // reserved reports whether policies would take a user name for an account id or a canonical id.
@@ -133,14 +149,20 @@ func reserved(name string) bool {
 }
 
 func validText(s string) bool {
-	return strings.IndexFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f || r == 0xfffd }) < 0
+	isControl := func(r rune) bool { return r < ' ' || r == 0x7f }
+	return !strings.ContainsFunc(s, isControl) && !strings.ContainsRune(s, utf8.RuneError) // also finds invalid UTF-8
 }
 
 // validEmail reports whether s has the form x@y and only printable characters.
 func validEmail(s string) bool {
-	local, domain, ok := strings.Cut(s, "@")
-	return ok && local != "" && domain != "" && len(s) <= maxEmail && !strings.ContainsAny(s, " \t") &&
-		!strings.Contains(domain, "@") && validText(s)
+	if len(s) > maxEmail || strings.Count(s, "@") != 1 {
+		return false
+	}
+	local, domain, _ := strings.Cut(s, "@")
+	if local == "" || domain == "" {
+		return false
+	}
+	return validText(s) && !strings.ContainsAny(s, " \t")
 }
 
 // emailRow returns the name of the row for an address. Case is ignored.
@@ -188,9 +210,10 @@ func (c *call) removeUser(u *ompb.UserInfo) {
 	}
 }
 
+// findUser looks a user up by name, or else by canonical id, or else by e-mail address.
 func (c *call) findUser(r *ompb.FindUser) (*ompb.Response, error) {
 	name := r.Name
-	wanted := r.Name
+	wanted := r.Name // for the error message
 	if name == "" {
 		row := []byte(byCanonicalID + r.CanonicalId)
 		wanted = r.CanonicalId

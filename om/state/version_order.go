@@ -16,8 +16,8 @@ const (
 	nullVersion = "null" // version id of the null version in requests and responses; rows use ""
 )
 
-// order is the place of a version among those of its key. No two versions have the same serial, so there is a free
-// place for any date. The zero order is before all versions.
+// order is the position of a version among those of its key. No two versions have the same serial, so there is a free
+// position for any date. The zero order is before all versions.
 type order struct {
 	ns     int64
 	serial uint64
@@ -28,7 +28,12 @@ const orderSize = 16
 // orderOf returns the order of a version, or the zero order for nil.
 func orderOf(v *ompb.KeyInfo) order { return order{v.GetOrderNs(), v.GetSerial()} }
 
-func (o order) older(p order) bool { return o.ns < p.ns || (o.ns == p.ns && o.serial < p.serial) }
+func (o order) older(p order) bool {
+	if o.ns != p.ns {
+		return o.ns < p.ns
+	}
+	return o.serial < p.serial
+}
 
 func (o order) bytes() []byte {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, orderSize), uint64(o.ns))
@@ -57,7 +62,8 @@ func (c *call) freeVersionID(b *ompb.BucketInfo, v *ompb.KeyInfo) string {
 // parseVersionID returns the order in an id, and false if the id does not have the form of versionID.
 func parseVersionID(id string) (order, bool) {
 	raw, err := hex.DecodeString(id)
-	if err != nil || len(raw) != orderSize || hex.EncodeToString(raw) != id {
+	isLowerHex := err == nil && hex.EncodeToString(raw) == id
+	if !isLowerHex || len(raw) != orderSize {
 		return order{}, false
 	}
 	return decodeOrder(raw), true

@@ -26,12 +26,14 @@ type original struct {
 	modifiedNs int64  // 0: now
 }
 
-// maxDate is the latest date of a copy, in the year 2116. It leaves room for any number of newer versions.
+// maxDate is the latest date of a copy, in the year 2116. Any number of newer versions can follow it.
 const maxDate = 1 << 62
 
 // writeVersion dates a new version and adds it to its key, as PutObject does. Its blocks must have been checked.
 func (c *call) writeVersion(b *ompb.BucketInfo, w write) (*ompb.Response, error) {
-	v, why, date := w.version, c.cause(), w.original.modifiedNs
+	v := w.version
+	why := c.cause()
+	date := w.original.modifiedNs   // 0 unless v is a copy from another store
 	if why == byCopy && date == 0 { // without a date, the write is treated as an original
 		why = byClient
 	}
@@ -39,8 +41,12 @@ func (c *call) writeVersion(b *ompb.BucketInfo, w write) (*ompb.Response, error)
 	v.ModifiedNs = v.CreatedNs
 	v.Imported = v.Imported || date != 0
 	v.Replicated = c.req.Replicated
-	v.ForeignEtag = v.ForeignEtag || (!v.DeleteMarker && (date != 0 || c.req.Replica))
+	fromOtherStore := date != 0 || c.req.Replica
+	if fromOtherStore && !v.DeleteMarker {
+		v.ForeignEtag = true
+	}
 	if !v.DeleteMarker && v.Retention.GetMode() == "" {
+		// For a copy, the default counts from its own date, so that an import prolongs no retention.
 		v.Retention = b.ObjectLock.RetentionFrom(cmp.Or(date, c.latest()))
 	}
 	if w.condition != nil {
@@ -48,7 +54,7 @@ func (c *call) writeVersion(b *ompb.BucketInfo, w write) (*ompb.Response, error)
 			return nil, err
 		}
 	}
-	e, err := c.placeCopy(b, c.addNewest(b, v, w.event), w)
+	e, err := c.orderCopy(b, c.addNewest(b, v, w.event), w)
 	if err != nil {
 		return nil, err
 	}
@@ -66,9 +72,9 @@ func (c *call) addNewest(b *ompb.BucketInfo, v *ompb.KeyInfo, event string) edit
 	return edit{old: c.find(b, v.Key, nullVersion), new: v, event: event}
 }
 
-// placeCopy adjusts the edit from addNewest if the version is a copy from another store and versioning is
+// orderCopy adjusts the edit from addNewest if the version is a copy from another store and versioning is
 // enabled. The copy is then ordered by its date, and replaces any version with the same id.
-func (c *call) placeCopy(b *ompb.BucketInfo, e edit, w write) (edit, error) {
+func (c *call) orderCopy(b *ompb.BucketInfo, e edit, w write) (edit, error) {
 	id := w.original.id
 	date := w.original.modifiedNs
 	if date < 0 || date > maxDate {
@@ -86,12 +92,14 @@ func (c *call) placeCopy(b *ompb.BucketInfo, e edit, w write) (edit, error) {
 	if id != nullVersion {
 		e.new.VersionId = id
 	}
+	idWithoutDate := date == 0 && id != nullVersion
+	isNewReplica := e.old == nil && c.req.Replicated
 	switch {
-	case date == 0 && id != nullVersion && c.replicatesVersions(b): // it would replace that version at the targets
+	case idWithoutDate && c.replicatesVersions(b): // it would replace that version at the targets
 		return e, ozerr.New(ozerr.InvalidRequest, "in a replicated bucket, a copy with an id needs a date too")
 	case e.old != nil && w.condition.GetKeepVersions():
 		return e, ozerr.New(ozerr.PermissionDenied, "the version %s exists, and the caller may not delete it", id)
-	case e.old == nil && c.req.Replicated && c.deletionIsUnsent(b, e.key(), id):
+	case isNewReplica && c.deletionIsUnsent(b, e.key(), id):
 		return e, ozerr.New(ozerr.PreconditionFailed, "the version %s has just been deleted here", id)
 	}
 	return e, nil
@@ -102,7 +110,9 @@ func checkForeignID(b *ompb.BucketInfo, id string) error {
 	if id == "" || id == nullVersion {
 		return nil
 	}
-	if _, own := parseVersionID(id); own || !isVersionID(id) || versionid.Ambiguous(id) {
+	_, own := parseVersionID(id)
+	isForeign := isVersionID(id) && !own
+	if !isForeign || versionid.Ambiguous(id) {
 		return ozerr.New(ozerr.InvalidArgument, "%.80q is not a version id of another store", id)
 	}
 	if b.Versioning != enabled {

@@ -8,6 +8,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
+// findUndoScope reports whether an undo would find anything under a key or a prefix, now or in the history. With
+// r.FindUser, it searches for a change by the user r.By instead.
 func (c *call) findUndoScope(r *ompb.FindUndoScope) (*ompb.Response, error) {
 	b, err := c.bucketOrDeleted(r.Ref, r.DeletedId, "")
 	if err != nil {
@@ -19,17 +21,18 @@ func (c *call) findUndoScope(r *ompb.FindUndoScope) (*ompb.Response, error) {
 	versions := c.walkVersions(b, r.Prefix)
 	defer versions.close()
 	versions.seekKey(r.Prefix)
-	place := &ompb.UndoScope{}
+	found := &ompb.UndoScope{}
 	if r.SingleKey {
 		key := c.keyWithItsPast(b, r.Prefix)
-		place.Exists = versions.key() == r.Prefix || len(key.Removed) > 0
-		place.BeforeLastLoss = undoplan.BeforeLastLoss(key, r.By)
+		found.Exists = versions.key() == r.Prefix || len(key.Removed) > 0
+		found.BeforeLastLoss = undoplan.BeforeLastLoss(key, r.By)
 	} else {
-		place.Exists = versions.key() != "" || holdsAny(table.Past.Iter(c.tx, table.NamePrefix(b.Id, r.Prefix)))
+		found.Exists = versions.key() != "" || holdsAny(table.Past.Iter(c.tx, table.NamePrefix(b.Id, r.Prefix)))
 	}
-	return &ompb.Response{Result: &ompb.Response_UndoScope{UndoScope: place}}, nil
+	return &ompb.Response{Result: &ompb.Response_UndoScope{UndoScope: found}}, nil
 }
 
+// keyWithItsPast returns a key as the planner needs it, with the positions of all its removals.
 func (c *call) keyWithItsPast(b *ompb.BucketInfo, name string) undoplan.Key {
 	key := undoplan.Key{
 		Name:    name,
@@ -50,6 +53,7 @@ func (c *call) keyWithItsPast(b *ompb.BucketInfo, name string) undoplan.Key {
 // table. from is the number of that table, and the row with which the page begins.
 func (c *call) findChangeBy(bucket uint64, user string, from []byte) *ompb.UndoScope {
 	prefix := table.U64(bucket)
+	// Number 0 is table.Removals, and these tables have the numbers 1 to 3.
 	tables := []table.KeyTable{table.Past, table.Keys, table.Versions}
 	if len(from) == 0 {
 		from = append([]byte{0}, prefix...)
@@ -58,15 +62,18 @@ func (c *call) findChangeBy(bucket uint64, user string, from []byte) *ompb.UndoS
 	matches := func(row []byte) bool { return table.Removals.Get(c.tx, row).GetUser() == user }
 	if from[0] > 0 {
 		versions := tables[min(int(from[0]), len(tables))-1]
-		open, matches = versions.Iter, func(row []byte) bool { return hasWritten(user, versions.Get(c.tx, row)) }
+		open = versions.Iter
+		matches = func(row []byte) bool { return hasWritten(user, versions.Get(c.tx, row)) }
 	}
 	it := open(c.tx, prefix)
 	defer it.Close()
 	examined := 0
 	for ok := it.Seek(from[1:]); ok; ok = it.Next() {
-		if examined++; examined > maxExamined {
+		examined++
+		if examined > maxExamined {
 			return &ompb.UndoScope{Next: slices.Concat(from[:1], it.Key())}
-		} else if matches(it.Key()) {
+		}
+		if matches(it.Key()) {
 			return &ompb.UndoScope{Exists: true}
 		}
 	}
@@ -78,6 +85,11 @@ func (c *call) findChangeBy(bucket uint64, user string, from []byte) *ompb.UndoS
 
 // hasWritten reports whether a user has added v, made it current or appended to it. v may be nil.
 func hasWritten(user string, v *ompb.KeyInfo) bool {
-	appended := func(p *ompb.Part) bool { return p.Before.GetUser() == user }
-	return v != nil && (v.Author() == user || v.MadeCurrentBy() == user || slices.ContainsFunc(v.Parts, appended))
+	if v == nil {
+		return false
+	}
+	if v.Author() == user || v.MadeCurrentBy() == user {
+		return true
+	}
+	return slices.ContainsFunc(v.Parts, func(p *ompb.Part) bool { return p.Before.GetUser() == user })
 }
