@@ -54,7 +54,7 @@ func badgerOptions(dir string, o Options) badger.Options {
 		WithNumMemtables(2).
 		WithNumCompactors(2).
 		WithValueLogFileSize(16 << 20).
-		WithValueThreshold(min(1<<20, size*15/100)).
+		WithValueThreshold(min(1<<20, size*15/100)). // badger limits a transaction to 15 % of a memtable
 		WithChecksumVerificationMode(badgeropts.OnBlockRead).
 		WithMetricsEnabled(false).
 		WithReadOnly(o.ReadOnly).

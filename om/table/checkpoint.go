@@ -31,11 +31,19 @@ func readCheckpoint(dir string) (position, error) {
 	if err != nil {
 		return position{}, err
 	}
-	if len(b) != checkpointSize || string(b[:8]) != checkpointMagic ||
-		crc32c.Sum(b[:24]) != binary.BigEndian.Uint32(b[24:]) {
+	if !isIntactFile(b, checkpointMagic, checkpointSize) {
 		return position{}, fmt.Errorf("%w: bad checkpoint in %s", ErrCorrupt, dir)
 	}
 	return position{binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(b[16:])}, nil
+}
+
+// isIntactFile reports whether content has the size, begins with the magic, and ends with the CRC32C of the rest.
+func isIntactFile(content []byte, magic string, size int) bool {
+	if len(content) != size || string(content[:len(magic)]) != magic {
+		return false
+	}
+	crcOffset := size - 4
+	return crc32c.Sum(content[:crcOffset]) == binary.BigEndian.Uint32(content[crcOffset:])
 }
 
 // writeCheckpoint replaces the checkpoint atomically and durably.
@@ -118,7 +126,7 @@ func syncLogs(dir string, sync func(string) error) error {
 	}
 	for _, e := range entries {
 		name := e.Name()
-		if !strings.HasSuffix(name, ".mem") && !strings.HasSuffix(name, ".vlog") && name != "MANIFEST" {
+		if !isLog(name) && name != manifestName {
 			continue
 		}
 		if err := sync(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -126,6 +134,11 @@ func syncLogs(dir string, sync func(string) error) error {
 		}
 	}
 	return sync(dir)
+}
+
+// isLog reports whether a file is one of badger's memtable logs or value logs.
+func isLog(name string) bool {
+	return strings.HasSuffix(name, ".mem") || strings.HasSuffix(name, ".vlog")
 }
 
 // isLocked reports whether another file handle has badger's lock. If not, f has it afterwards.

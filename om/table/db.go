@@ -21,7 +21,7 @@ var ErrCorrupt = errors.New("the metadata is corrupt")
 // ErrLocked means that another process (or DB) uses the directory.
 var ErrLocked = errors.New("the metadata directory is in use")
 
-// position is a place in the raft log.
+// position is a location in the raft log.
 type position struct{ index, term uint64 }
 
 // DB is om's metadata store. There can be any number of Views, but only one Update at a time. All
@@ -111,6 +111,7 @@ func Open(dir string, o Options) (*DB, error) {
 	return db, nil
 }
 
+// openError explains why Open has failed: with ErrLocked if somebody else has the directory open, or else with err.
 func openError(dir string, err error) error {
 	if f, lockErr := os.Open(dir); lockErr == nil { // badger locks the directory itself
 		defer f.Close()
@@ -197,7 +198,8 @@ func (db *DB) Update() *Txn {
 func (db *DB) release(at uint64) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	if db.views[at]--; db.views[at] == 0 {
+	db.views[at]--
+	if db.views[at] == 0 {
 		delete(db.views, at)
 	}
 	db.discard()

@@ -70,12 +70,14 @@ func (d Decoded[M, P]) Scan(t *Txn, prefix, from []byte) iter.Seq2[[]byte, P] {
 // writeDecoded adds the changed rows to the writes of the transaction.
 func (t *Txn) writeDecoded() {
 	for name, row := range t.decoded {
+		if !row.changed {
+			continue
+		}
 		key := append([]byte{name.table}, name.key...)
-		switch {
-		case !row.changed:
-		case !row.value.ProtoReflect().IsValid():
+		isDeleted := !row.value.ProtoReflect().IsValid() // the value is a nil pointer
+		if isDeleted {
 			t.del(key)
-		default:
+		} else {
 			t.putMessage(key, row.value)
 		}
 	}

@@ -48,7 +48,7 @@
 //	'E' event   esc(target), index u64, ordinal u32        EventInfo
 //	'h' past    bucket u64, esc(key), index u64, ord u32   key row of a past version, removed at that position
 //	'H' removal bucket u64, index u64, ordinal u32         Removal
-//	'm' moment  seconds since 1970 u64                     index u64 of the first entry with a change in that second
+//	'm' second  seconds since 1970 u64                     index u64 of the first entry with a change in that second
 //	'c' snapsht bucket u64, name                           SnapshotInfo
 //	'G' setting bucket u64, esc(name), index u64, ord u32  SettingChange; bucket 0 has the changes of IAM
 //	'f' inherit bucket u64, raw key bytes                  empty: a fork got the key before its turn

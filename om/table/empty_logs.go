@@ -31,7 +31,7 @@ func removeEmptyLogs(dir string) error {
 		if err != nil {
 			return err
 		}
-		if kind := filepath.Ext(e.Name()); (kind != ".mem" && kind != ".vlog") || info.Size() > 0 {
+		if !isLog(e.Name()) || info.Size() > 0 {
 			continue
 		}
 		if err := os.Remove(filepath.Join(dir, e.Name())); err != nil {

@@ -136,7 +136,7 @@ func buildTables(w *badger.StreamWriter, in *summed, index uint64) error {
 		switch {
 		case err != nil:
 			return err
-		case key == nil:
+		case key == nil: // the rows have ended
 			return errors.Join(cmp.Or(in.trailer(count), rows.check()), w.Write(batch), w.Flush())
 		case len(key) > maxKey || bytes.Compare(key, last) <= 0: // badger would end the process
 			return fmt.Errorf("%w: export with a bad key in row %d", ErrCorrupt, count)
@@ -184,7 +184,7 @@ func (s *summed) take(n uint64) ([]byte, error) {
 
 // header reads the position, and skips the cluster id.
 func (s *summed) header() (p position, err error) {
-	b, err := s.take(24)
+	b, err := s.take(8 + 8 + 8) // magic, index, term
 	if err != nil {
 		return p, err
 	}
@@ -202,21 +202,22 @@ func (s *summed) header() (p position, err error) {
 
 // row returns the next row, nil after the last.
 func (s *summed) row() (key, value []byte, err error) {
-	k, err := binary.ReadUvarint(s)
-	if err != nil || k == 0 {
+	keyLength, err := binary.ReadUvarint(s)
+	if err != nil || keyLength == 0 {
 		return nil, nil, err
 	}
-	v, err := binary.ReadUvarint(s)
+	valueLength, err := binary.ReadUvarint(s)
 	if err != nil {
 		return nil, nil, err
 	}
-	if key, err = s.take(k); err != nil {
+	if key, err = s.take(keyLength); err != nil {
 		return nil, nil, err
 	}
-	value, err = s.take(v)
+	value, err = s.take(valueLength)
 	return key, value, err
 }
 
+// trailer reads the end of an export, and verifies the number of rows and the checksum.
 func (s *summed) trailer(rows uint64) error {
 	b, err := s.take(8)
 	if err != nil {
@@ -225,7 +226,7 @@ func (s *summed) trailer(rows uint64) error {
 	if n := binary.BigEndian.Uint64(b); n != rows {
 		return fmt.Errorf("%w: export of %d rows has %d", ErrCorrupt, n, rows)
 	}
-	want := s.sum.Sum32()
+	want := s.sum.Sum32() // before take adds the stored checksum to the sum
 	if b, err = s.take(4); err != nil {
 		return err
 	}

@@ -1,5 +1,5 @@
 // badger writes through mapped files. Our patch catches the fault that a full disk causes there, and asks this file
-// what to do. The logs are needed for every commit, and take their space from the ballast. Tables wait for real room.
+// what to do. The logs are needed for every commit, and take their space from the ballast. Tables wait for free space.
 
 package table
 
@@ -20,10 +20,10 @@ import (
 const (
 	// largestFault is the most space that one access to a mapped file can need, in bytes.
 	largestFault = 4 << 20
-	// blindRetries is how often a write is repeated although the disk has room, which it may have got just now.
+	// blindRetries is how often a write is repeated although the disk has space, which it may have got just now.
 	blindRetries = 3
-	// roomPoll is how often a waiting table looks for room.
-	roomPoll = 200 * time.Millisecond
+	// spacePoll is how often a waiting table looks for space.
+	spacePoll = 200 * time.Millisecond
 	// longestStall is how long a commit may be held up by a waiting table. Then another om or disk has to take over.
 	longestStall = 30 * time.Second
 )
@@ -50,8 +50,8 @@ func (db *DB) withFullDisk(options badger.Options) badger.Options {
 
 func mayMeanFull(err error) bool { return errors.Is(err, syscall.EFAULT) || ballast.IsFull(err) }
 
-// lacksRoom reports whether the disk is known to be too full for a file of some bytes.
-func (db *DB) lacksRoom(bytes int64) bool {
+// lacksSpace reports whether the disk is known to be too full for a file of some bytes.
+func (db *DB) lacksSpace(bytes int64) bool {
 	var disk unix.Statfs_t
 	return unix.Statfs(db.dir, &disk) == nil && int64(disk.Bavail)*int64(disk.Bsize) < bytes+largestFault
 }
@@ -61,26 +61,32 @@ func (db *DB) retryLog(path string, failures int, cause error) error {
 	switch {
 	case !mayMeanFull(cause):
 		return cause
-	case ballast.Release(path, failures), failures < blindRetries:
+	case ballast.Release(path, failures): // gives up some of the reserved space
 		return nil
-	case db.lacksRoom(0):
+	case failures < blindRetries:
+		return nil
+	case db.lacksSpace(0):
 		return fmt.Errorf("write %s: %w", path, syscall.ENOSPC)
 	}
 	return fmt.Errorf("write %s: %w", path, syscall.EIO)
 }
 
-// retryTable waits until the disk has room for a new table, and returns nil if the table should be written again.
+// retryTable waits until the disk has space for a new table, and returns nil if the table should be written again.
 func (db *DB) retryTable(path string, failures int, cause error, closed func() bool) error {
 	if !mayMeanFull(cause) {
 		return cause
 	}
 	size, err := deallocate(path)
-	if err != nil || (!db.lacksRoom(size) && failures >= blindRetries) {
+	if err != nil {
 		return errors.Join(cause, err)
 	}
+	if !db.lacksSpace(size) && failures >= blindRetries { // a full disk is not the reason
+		return cause
+	}
+	// The table may wait for any time, unless one and the same commit is stuck behind it for longestStall.
 	commit := db.pending()
 	since := time.Now()
-	for db.lacksRoom(size) {
+	for db.lacksSpace(size) {
 		switch current := db.pending(); {
 		case closed():
 			return errClosedWhileFull
@@ -90,7 +96,7 @@ func (db *DB) retryTable(path string, failures int, cause error, closed func() b
 		case time.Since(since) > longestStall:
 			return db.fail(fmt.Errorf("write %s: %w", path, syscall.ENOSPC))
 		}
-		time.Sleep(roomPoll)
+		time.Sleep(spacePoll)
 	}
 	return nil
 }

@@ -51,7 +51,9 @@ func (g *gaps) skip(key []byte, index uint64) (from, to []byte) {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
 	for _, e := range g.list {
-		if e.emptyAt != 0 && e.emptyAt <= index && e.from <= string(key) && e.to > string(to) {
+		isEmpty := e.emptyAt != 0 && e.emptyAt <= index
+		reachesFurther := e.from <= string(key) && e.to > string(to)
+		if isEmpty && reachesFurther {
 			from = []byte(e.from)
 			to = []byte(e.to)
 		}
@@ -64,16 +66,21 @@ func (g *gaps) record(from, to string, index uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for i, e := range g.list {
-		if e.emptyAt == 0 && e.watched <= index && from <= e.from && e.from < to {
-			g.list[i].to, g.list[i].emptyAt = min(e.to, to), index
+		// This view can confirm a gap if all commits after the view's index have been applied to the gap.
+		canConfirm := e.emptyAt == 0 && e.watched <= index
+		beginsInRange := from <= e.from && e.from < to
+		if canConfirm && beginsInRange {
+			g.list[i].to = min(e.to, to)
+			g.list[i].emptyAt = index
 			return
 		}
 	}
 	e := gap{from: from, to: to, watched: g.index, recorded: time.Now()}
-	if index == g.index {
+	if index == g.index { // otherwise a later commit may have written into the range
 		e.emptyAt = index
 	}
-	g.list = append(g.list[max(len(g.list)+1-maxGaps, 0):], e)
+	excess := max(len(g.list)+1-maxGaps, 0)
+	g.list = append(g.list[excess:], e)
 }
 
 // commit shortens the gaps in which a commit at an index has written rows. Views at that index must not exist yet.
@@ -85,8 +92,11 @@ func (g *gaps) commit(writes map[string][]byte, index uint64) {
 		return
 	}
 	for key, value := range writes {
+		if value == nil { // a deletion leaves a gap empty
+			continue
+		}
 		for i := range g.list {
-			if e := &g.list[i]; value != nil && e.from <= key && key < e.to {
+			if e := &g.list[i]; e.from <= key && key < e.to {
 				e.to = key
 			}
 		}
@@ -103,8 +113,9 @@ func (i *Iter) seekInView(key []byte) {
 
 // passVersions moves badger's iterator to the newest version of the next key, and sets i.passed.
 func (i *Iter) passVersions() {
-	i.passed = append(append(i.passed[:0], i.it.Item().Key()...), 0)
+	i.passed = append(append(i.passed[:0], i.it.Item().Key()...), 0) // the smallest key after the current one
 	key := i.passed[:len(i.passed)-1]
+	// Most rows have few versions, and a few steps cost less than a seek.
 	for range i.t.db.walk.seek {
 		i.it.Next()
 		if !i.it.Valid() || !bytes.Equal(i.it.Item().Key(), key) {
@@ -125,7 +136,9 @@ func (i *Iter) passTombstones(start []byte) {
 	count := 0
 	for i.t.err == nil && i.atTombstone() {
 		i.passVersions()
-		if count++; count%db.walk.seek == 0 && i.atTombstone() {
+		// Now and then, look for a known gap, and jump to its end.
+		count++
+		if count%db.walk.seek == 0 && i.atTombstone() {
 			key := i.it.Item().Key()
 			if _, to := db.gaps.skip(key, i.t.index); !bytes.Equal(to, key) {
 				i.it.Seek(to)
@@ -135,6 +148,7 @@ func (i *Iter) passTombstones(start []byte) {
 	if count < db.walk.record || !i.t.intact() {
 		return
 	}
+	// The walk was long, so remember its range for later views.
 	end := After(i.prefix)
 	if i.it.Valid() {
 		end = i.it.Item().Key()

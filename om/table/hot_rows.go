@@ -101,7 +101,8 @@ func (h *hotRows) commit(writes map[string][]byte, index uint64) {
 		}
 	}
 	if extra := len(h.recent) - maxHotRows; extra > 0 {
-		h.recent, h.recentAfter = h.recent[extra:], h.recent[extra-1].index
+		h.recentAfter = h.recent[extra-1].index
+		h.recent = h.recent[extra:]
 	}
 }
 

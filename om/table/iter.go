@@ -30,6 +30,8 @@ func (t *Txn) iter(table byte, prefix []byte) *Iter {
 	return t.iterWith(table, prefix, badger.IteratorOptions{AllVersions: t.writes == nil})
 }
 
+// iterWith returns an iterator that merges badger's rows with those that badger lacks so far: the writes of t, and
+// those of the last commit. A view waits for that commit instead.
 func (t *Txn) iterWith(table byte, prefix []byte, opts badger.IteratorOptions) *Iter {
 	full := append([]byte{table}, prefix...)
 	own := t.names(string(full))
@@ -69,7 +71,11 @@ func (i *Iter) scan(from []byte, yield func(key, value []byte) bool) {
 // Count returns the number of rows, but at most limit, and closes the iterator.
 func (i *Iter) Count(limit int) (n int) {
 	defer i.Close()
-	for more := limit > 0 && i.Seek(nil); more; more = n < limit && i.Next() {
+	if limit <= 0 || !i.Seek(nil) {
+		return 0
+	}
+	n = 1
+	for n < limit && i.Next() {
 		n++
 	}
 	return n
@@ -99,7 +105,7 @@ func (i *Iter) Next() bool {
 		return false
 	}
 	switch {
-	case i.value != nil:
+	case i.value != nil: // the current row is a buffered one
 		i.next++
 	case i.allVersions:
 		i.passVersions()
@@ -115,7 +121,7 @@ func (i *Iter) Next() bool {
 func (i *Iter) settle() bool {
 	for i.t.intact() {
 		stored := i.it.ValidForPrefix(i.prefix)
-		if i.next == len(i.own) {
+		if i.next == len(i.own) { // no buffered rows are left
 			i.ok = stored
 			i.value = nil
 			if stored {
@@ -126,8 +132,10 @@ func (i *Iter) settle() bool {
 		own := i.own[i.next]
 		if stored {
 			cmp := strings.Compare(own, string(i.it.Item().Key()))
-			if cmp > 0 {
-				i.ok, i.value, i.current = true, nil, i.it.Item().Key()
+			if cmp > 0 { // badger's row comes first
+				i.ok = true
+				i.value = nil
+				i.current = i.it.Item().Key()
 				return true
 			}
 			if cmp == 0 {
@@ -140,7 +148,7 @@ func (i *Iter) settle() bool {
 			i.current = []byte(own)
 			return true
 		}
-		i.next++
+		i.next++ // the buffered write is a deletion
 	}
 	i.ok = false
 	return false

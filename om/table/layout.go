@@ -94,8 +94,11 @@ func decodePiece[M proto.Message](t *Txn, encoded []byte, m M) M {
 // LayoutBlocks returns the blocks of a layout from a body row on, each with the number of its row.
 func LayoutBlocks(t *Txn, l *ompb.Layout, fromRow uint64) iter.Seq2[uint64, StoredBlock] {
 	return func(yield func(uint64, StoredBlock) bool) {
-		for row, more := fromRow, true; more && row < l.GetRows(); row++ {
-			more = bodyOf(l).visit(t, row, keyInfoBlocks, func(b []byte) bool { return yield(row, b) })
+		for row := fromRow; row < l.GetRows(); row++ {
+			more := bodyOf(l).visit(t, row, keyInfoBlocks, func(b []byte) bool { return yield(row, b) })
+			if !more {
+				return
+			}
 		}
 	}
 }
@@ -110,7 +113,8 @@ func LayoutParts(t *Txn, l *ompb.Layout, appended bool) iter.Seq[StoredPart] {
 				found = true
 				return yield(p)
 			})
-			if !more || (!found && !appended) {
+			partsHaveEnded := !found && !appended
+			if !more || partsHaveEnded {
 				return
 			}
 		}
@@ -124,10 +128,13 @@ func (b body) visit(t *Txn, row uint64, list protowire.Number, f func([]byte) bo
 		for more && len(v) > 0 {
 			field, _, tagSize := protowire.ConsumeTag(v)
 			element, size := protowire.ConsumeBytes(v[max(tagSize, 0):])
-			if tagSize < 0 || size < 0 {
+			if tagSize < 0 || size < 0 { // protowire reports errors as negative sizes
 				return protowire.ParseError(min(tagSize, size))
 			}
-			v, more = v[tagSize+size:], field != list || f(element)
+			v = v[tagSize+size:]
+			if field == list {
+				more = f(element)
+			}
 		}
 		return nil
 	})

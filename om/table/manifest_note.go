@@ -37,7 +37,7 @@ func manifestNote(manifest []byte) []byte {
 	end := manifestHead
 	for len(manifest)-end >= changeHead {
 		next := end + changeHead + int(binary.BigEndian.Uint32(manifest[end:]))
-		if next > len(manifest) {
+		if next > len(manifest) { // the last change is incomplete
 			break
 		}
 		end = next
@@ -60,8 +60,7 @@ func checkManifest(dir string) error {
 	if err != nil {
 		return err
 	}
-	if len(note) != noteSize || string(note[:8]) != noteMagic ||
-		crc32c.Sum(note[:noteSize-4]) != binary.BigEndian.Uint32(note[noteSize-4:]) {
+	if !isIntactFile(note, noteMagic, noteSize) {
 		return fmt.Errorf("%w: bad note of the manifest in %s", ErrCorrupt, dir)
 	}
 	manifest, err := uncached.ReadFile(filepath.Join(dir, manifestName))
@@ -69,12 +68,16 @@ func checkManifest(dir string) error {
 		return err
 	}
 	length := binary.BigEndian.Uint64(note[8:])
-	switch {
-	case len(manifest) < manifestHead+changeHead:
-	case !bytes.Equal(manifest[manifestHead:manifestHead+changeHead], note[20:28]):
-		return nil // badger has rewritten it
-	case uint64(len(manifest)) >= length && crc32c.Sum(manifest[:length]) == binary.BigEndian.Uint32(note[16:]):
-		return nil
+	checksum := binary.BigEndian.Uint32(note[16:])
+	firstChange := note[20:28]
+	if len(manifest) >= manifestHead+changeHead {
+		wasRewritten := !bytes.Equal(manifest[manifestHead:manifestHead+changeHead], firstChange)
+		if wasRewritten { // by badger, so the note does not apply
+			return nil
+		}
+		if uint64(len(manifest)) >= length && crc32c.Sum(manifest[:length]) == checksum {
+			return nil
+		}
 	}
 	return fmt.Errorf("%w: the manifest in %s, of %d bytes, is not the one of %d bytes that was made durable",
 		ErrCorrupt, dir, len(manifest), length)
@@ -102,6 +105,7 @@ func (db *DB) syncFiles() error {
 		db.note = nil
 		return errors.Join(os.RemoveAll(filepath.Join(db.dir, noteName)), syncLogs(db.dir, db.sync))
 	}
+	// The manifest is read before the sync, so that the note covers only durable bytes.
 	manifest, err := os.ReadFile(filepath.Join(db.dir, manifestName))
 	if err != nil {
 		return err

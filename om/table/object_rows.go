@@ -38,26 +38,30 @@ func (b body) key(chunk uint64) []byte {
 	return binary.BigEndian.AppendUint32(PositionKey(b.index, b.ordinal), uint32(chunk))
 }
 
-// split splits the value of a key row into its pieces.
+// split splits the value of a key row into the encoded fields of a listing, the name of the body rows, and the other
+// encoded fields. The package comment has the format.
 func split(v []byte) (head []byte, b body, rest []byte, err error) {
-	n, w := binary.Uvarint(v)
-	if w <= 0 || uint64(len(v)-w) < n {
+	headSize, width := binary.Uvarint(v)
+	if width <= 0 || uint64(len(v)-width) < headSize {
 		return nil, b, nil, errKeyRow
 	}
-	head = v[w : w+int(n)]
-	v = v[w+int(n):]
-	if b.chunks, w = binary.Uvarint(v); w <= 0 {
+	v = v[width:]
+	head = v[:headSize]
+	v = v[headSize:]
+	b.chunks, width = binary.Uvarint(v)
+	if width <= 0 {
 		return nil, b, nil, errKeyRow
 	}
-	v = v[w:]
+	v = v[width:]
 	if b.chunks == 0 {
 		return head, b, v, nil
 	}
-	if len(v) < 12 {
+	if len(v) < positionSize {
 		return nil, b, nil, errKeyRow
 	}
-	b.index, b.ordinal = binary.BigEndian.Uint64(v), binary.BigEndian.Uint32(v[8:])
-	return head, b, v[12:], nil
+	b.index = binary.BigEndian.Uint64(v)
+	b.ordinal = binary.BigEndian.Uint32(v[8:])
+	return head, b, v[positionSize:], nil
 }
 
 // Has reports whether the row exists.
@@ -94,8 +98,8 @@ func (k KeyTable) Get(t *Txn, row []byte) *ompb.KeyInfo {
 // read adds the blocks and parts in the body rows to info. It returns info, or nil after an error.
 func (b body) read(t *Txn, info *ompb.KeyInfo) *ompb.KeyInfo {
 	for c := range b.chunks {
-		more := t.get(bodyRows.key(b.key(c)), func(v []byte) error { return merge.Unmarshal(v, info) })
-		if !more {
+		found := t.get(bodyRows.key(b.key(c)), func(v []byte) error { return merge.Unmarshal(v, info) })
+		if !found {
 			t.Fail(errNoBody)
 			return nil
 		}
@@ -117,7 +121,7 @@ var (
 // get reads a row without its body rows.
 func (k KeyTable) get(t *Txn, row []byte) (info *ompb.KeyInfo, b body) {
 	ok := t.get(k.rows.key(row), func(v []byte) (err error) {
-		info = &ompb.KeyInfo{} // it is large, and a new key has no row
+		info = &ompb.KeyInfo{} // allocated only if the row exists, because the message is large
 		b, err = decodeRow(v, info)
 		return err
 	})
@@ -189,7 +193,7 @@ func (k KeyTable) body(t *Txn, row []byte) (b body) {
 
 // put writes a row. b identifies its body rows, if it has any.
 func (k KeyTable) put(t *Txn, row []byte, info *ompb.KeyInfo, b body) {
-	if t.pieces == nil {
+	if t.pieces == nil { // the two messages are reused for all rows of the transaction
 		t.pieces = new([2]ompb.KeyInfo)
 	}
 	h := &t.pieces[0]
@@ -211,7 +215,9 @@ func (k KeyTable) put(t *Txn, row []byte, info *ompb.KeyInfo, b body) {
 // by default.
 func divide(info, head, rest *ompb.KeyInfo) {
 	shallowCopy(rest, info)
-	rest.Key, rest.Latest = "", false // the name of the row contains them
+	// These two follow from the row key and the table.
+	rest.Key = ""
+	rest.Latest = false
 	*head = ompb.KeyInfo{
 		Size:         take(&rest.Size),
 		Etag:         take(&rest.Etag),
@@ -234,16 +240,19 @@ func divide(info, head, rest *ompb.KeyInfo) {
 		WrittenIndex: take(&rest.WrittenIndex),
 		WrittenNs:    take(&rest.WrittenNs),
 	}
-	head.RelabelledIndex, head.MetadataBytes = take(&rest.RelabelledIndex), take(&rest.MetadataBytes)
-	if info.Meta.GetStorageClass() != "" {
+	head.RelabelledIndex = take(&rest.RelabelledIndex)
+	head.MetadataBytes = take(&rest.MetadataBytes)
+	if info.Meta.GetStorageClass() != "" { // the only part of Meta that listings show
 		rest.Meta = shallowCopy(&ompb.KeyMeta{}, info.Meta)
 		head.Meta = &ompb.KeyMeta{StorageClass: take(&rest.Meta.StorageClass)}
 	}
 }
 
 // take returns the value of a field, and clears the field.
-func take[T any](field *T) (value T) {
-	value, *field = *field, value
+func take[T any](field *T) T {
+	var zero T
+	value := *field
+	*field = zero
 	return value
 }
 
@@ -263,6 +272,7 @@ func shallowCopy[M any](out, m *M) *M {
 // usualRow is enough bytes for the row of an object with one block and little metadata.
 const usualRow = 320
 
+// join encodes the value of a key row. It is the inverse of split, but also adds the format byte.
 func join(h *ompb.KeyInfo, b body, rest *ompb.KeyInfo) ([]byte, error) {
 	v := append(make([]byte, 0, usualRow), format)
 	v = binary.AppendUvarint(v, uint64(deterministic.Size(h)))
@@ -309,7 +319,7 @@ func (k KeyTable) Delete(t *Txn, row []byte) {
 	}
 }
 
-// Move moves a version, which must exist, to a row of another table. Its body rows stay in their place.
+// Move moves a version, which must exist, to a row of another table. Its body rows do not move.
 func (k KeyTable) Move(t *Txn, row []byte, to KeyTable, toRow []byte) {
 	v, ok := k.rows.Get(t, row)
 	if !ok {

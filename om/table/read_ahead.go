@@ -25,15 +25,16 @@ func (t *Txn) ReadAhead(read func(view *Txn)) (wait func()) {
 	}
 }
 
-// usualReadAhead is the number of rows for which ReadAhead makes room.
+// usualReadAhead is the number of rows for which ReadAhead allocates memory.
 const usualReadAhead = 48
 
-// smallMap is the number of elements for which every map of Go has room.
+// smallMap is the number of elements that every map of Go holds without growing.
 const smallMap = 8
 
-// Expect makes room in a new Update transaction for the rows that it will probably read and write.
+// Expect sizes the maps of a new Update transaction for the rows that it will probably read and write.
 func (t *Txn) Expect(reads, writes int) {
-	if len(t.reads) == 0 && len(t.writes) == 0 && writes > smallMap {
+	isNew := len(t.reads) == 0 && len(t.writes) == 0
+	if isNew && writes > smallMap {
 		t.reads = make(map[string][]byte, reads)
 		t.writes = make(map[string][]byte, writes)
 	}

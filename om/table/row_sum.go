@@ -49,7 +49,7 @@ const maxRecentResults = 10_000
 func (t *Txn) sumAfterWrites() Sum {
 	sum := t.db.sum
 	results := t.db.results
-	before := *t
+	before := *t // a copy without the writes, which reads the old values
 	before.writes = nil
 	for name, value := range t.writes {
 		key := []byte(name)
@@ -65,7 +65,7 @@ func (t *Txn) sumAfterWrites() Sum {
 		}
 		sum = sum.minus(old)
 		if value != nil {
-			written := sumOf(key, value[1:])
+			written := sumOf(key, value[1:]) // without the format byte
 			sum = sum.plus(written)
 			if isResult {
 				results[name] = written

@@ -55,7 +55,7 @@ func (t *Txn) Scratch() *Txn {
 	s.writes = map[string][]byte{}
 	s.reads = map[string][]byte{}
 	s.decoded = map[decodedName]decodedRow{}
-	s.done = true
+	s.done = true // so Commit fails, and Discard leaves the view alone
 	return &s
 }
 
@@ -153,7 +153,8 @@ func (t *Txn) Commit(index, term uint64) error {
 		return t.err
 	}
 	p := position{index, term}
-	t.writes[string(prefixApplied)], t.db.sum = encodeApplied(p, sum), sum
+	t.writes[string(prefixApplied)] = encodeApplied(p, sum)
+	t.db.sum = sum
 	t.db.publish(t.buffer, p)
 	return nil
 }
@@ -302,8 +303,9 @@ func (t *Txn) noteVersion(row string) {
 
 // names returns the names of the buffered rows under a prefix, in any order.
 func (b buffer) names(prefix string) (names []string) {
-	const shortest = 1 + 8 + 1 + 2 // of VersionsKey
-	if prefix[0] == versionRows && len(prefix) >= shortest && strings.HasSuffix(prefix, "\x00\x01") {
+	const shortest = 1 + 8 + 1 + 2 // the table's byte, the bucket id, a key of one byte, and the end of esc(key)
+	mayNameKey := prefix[0] == versionRows && len(prefix) >= shortest
+	if mayNameKey && strings.HasSuffix(prefix, "\x00\x01") {
 		// This is a complete VersionsKey, because esc(s) contains these two bytes only at its end.
 		return slices.Clone(b.versions[prefix])
 	}

@@ -26,14 +26,8 @@ func (db *DB) Files() (ids []uint64) {
 // Verify reads table files and verifies their checksums. It ignores those that a compaction has deleted. It returns
 // ErrCorrupt for a mismatch, and the database has then failed. So damage is also found in blocks that nobody reads.
 func (db *DB) Verify(ids ...uint64) error {
-	manifest, patched := any(db.b).(interface{ IsForeign(*badgertable.Table) bool })
 	for _, id := range ids {
-		t, err := verifyFile(db.dir, id)
-		if err == nil && patched && manifest.IsForeign(t) {
-			err = fmt.Errorf("%w: table %d was replaced by another table", ErrCorrupt, id)
-		} else if err == nil {
-			err = db.compareWithDisk(id, t.Data)
-		}
+		err := db.verifyTable(id)
 		if err != nil && !slices.Contains(db.Files(), id) {
 			info, gone := os.Stat(badgertable.NewFilename(id, db.dir))
 			if gone != nil || info.Size() == 0 { // badger empties a file before it removes it
@@ -47,6 +41,19 @@ func (db *DB) Verify(ids ...uint64) error {
 		}
 	}
 	return db.Err()
+}
+
+// verifyTable checks that a table file is intact, is the one that the manifest means, and is the same on the disk.
+func (db *DB) verifyTable(id uint64) error {
+	t, err := verifyFile(db.dir, id)
+	if err != nil {
+		return err
+	}
+	manifest, patched := any(db.b).(interface{ IsForeign(*badgertable.Table) bool }) // added by our patch of badger
+	if patched && manifest.IsForeign(t) {
+		return fmt.Errorf("%w: table %d was replaced by another table", ErrCorrupt, id)
+	}
+	return db.compareWithDisk(id, t.Data)
 }
 
 // compareWithDisk writes a table again if the disk differs from the verified content. The page cache may then have the
@@ -85,7 +92,9 @@ func (db *DB) Unverified() bool { return db.unverified }
 // verifyRows compares the rows with their Sum, and then removes the mark of a failure. Like the verification of the
 // tables, this is left for later in a large database, provided that the note of the manifest exists.
 func (db *DB) verifyRows() error {
-	if _, err := os.Stat(filepath.Join(db.dir, noteName)); db.ro || (db.unverified && err == nil) {
+	_, err := os.Stat(filepath.Join(db.dir, noteName))
+	canWait := db.unverified && err == nil
+	if db.ro || canWait {
 		return nil
 	}
 	t := db.View()
@@ -113,7 +122,9 @@ func verifyTables(dir string, o Options) (unverified bool, err error) {
 	}
 	_, err = os.Stat(filepath.Join(dir, suspectName))
 	suspect := !errors.Is(err, fs.ErrNotExist) // the database has failed, and was not verified since
-	if o.VerifyLaterAbove > 0 && size > o.VerifyLaterAbove && Patched() && !suspect {
+	isLarge := o.VerifyLaterAbove > 0 && size > o.VerifyLaterAbove
+	canWait := Patched() && !suspect // only the patched badger reports the damage that it meets meanwhile
+	if isLarge && canWait {
 		return true, nil
 	}
 	for id := range manifest.Tables {

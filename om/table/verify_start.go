@@ -59,15 +59,20 @@ func (db *DB) verifyLogs(index uint64) error {
 	}
 	var reached uint64
 	for _, e := range entries {
-		limit := map[string]int64{".vlog": logHeaderSize, ".mem": math.MaxInt64}[filepath.Ext(e.Name())]
-		if limit == 0 {
+		var limit int64 // bytes to read
+		switch filepath.Ext(e.Name()) {
+		case ".vlog": // no row is large enough for the value log
+			limit = logHeaderSize
+		case ".mem":
+			limit = math.MaxInt64
+		default:
 			continue
 		}
 		log, err := uncached.ReadStart(filepath.Join(db.dir, e.Name()), limit)
 		switch {
 		case err != nil && !errors.Is(err, fs.ErrNotExist): // badger deletes a log when a table has its rows
 			return err
-		case len(log) < logHeaderSize:
+		case len(log) < logHeaderSize: // the log is gone, or has no header yet
 		case binary.BigEndian.Uint64(log) != 0:
 			return fmt.Errorf("%s in %s has a bad header", e.Name(), db.dir)
 		default:
@@ -88,27 +93,32 @@ const inTransaction = 1 << 6
 // log. A record consists of two bytes of flags; the length of the key, that of the value and an expiry as varints; the
 // key with its version; the value; and the CRC32C of all these.
 func lastCommit(log []byte) (index uint64) {
-	var pending uint64
+	const flagsSize, versionSize, crcSize = 2, 8, 4
+	var pending uint64 // the raft index of the last applied row, whose transaction may not have ended
 	for {
 		var fields [3]uint64
-		at := 2
+		at := flagsSize
 		for i := range fields {
 			value, width := binary.Uvarint(log[min(at, len(log)):])
 			if width <= 0 || value > uint64(len(log)) {
 				return index
 			}
-			fields[i], at = value, at+width
+			fields[i] = value
+			at += width
 		}
-		end := at + int(fields[0]+fields[1])
-		if fields[0] <= 8 || end+4 > len(log) || crc32c.Sum(log[:end]) != binary.BigEndian.Uint32(log[end:]) {
+		keyLength := fields[0]
+		valueLength := fields[1]
+		end := at + int(keyLength+valueLength)
+		isComplete := keyLength > versionSize && end+crcSize <= len(log)
+		if !isComplete || crc32c.Sum(log[:end]) != binary.BigEndian.Uint32(log[end:]) {
 			return index
 		}
-		if key := log[at:][:fields[0]]; bytes.Equal(y.ParseKey(key), prefixApplied) {
+		if key := log[at:][:keyLength]; bytes.Equal(y.ParseKey(key), prefixApplied) {
 			pending = y.ParseTs(key)
 		}
 		if log[0]&inTransaction == 0 {
 			index = max(index, pending)
 		}
-		log = log[end+4:]
+		log = log[end+crcSize:]
 	}
 }

@@ -12,7 +12,7 @@ import (
 //
 // Invariant: badger has all rows of every commit but the last one. A transaction at the index of the last commit either
 // looks for a row in the pendingWrite before it asks badger, or waits until done is closed. So it does not matter which
-// of these rows badger has at any moment.
+// of these rows badger has at any time.
 //
 // This relies on Commit, which waits for the write before its own, and on Barrier, which waits for the write at its
 // position. The rejected alternative is to give badger each row as soon as a request has written it. A crash could then
@@ -75,7 +75,8 @@ func storeRows(db *badger.DB, rows map[string][]byte, index uint64) error {
 		}
 		return b.Set(key, value)
 	}
-	each := func(key string, value []byte) error {
+	// putOrSplit begins another badger transaction if the current one is full.
+	putOrSplit := func(key string, value []byte) error {
 		err := put([]byte(key), value)
 		if errors.Is(err, badger.ErrTxnTooBig) {
 			if err := b.CommitAt(index, nil); err != nil {
@@ -91,11 +92,11 @@ func storeRows(db *badger.DB, rows map[string][]byte, index uint64) error {
 		if key == last {
 			continue
 		}
-		if err := each(key, value); err != nil {
+		if err := putOrSplit(key, value); err != nil {
 			return err
 		}
 	}
-	if err := each(last, rows[last]); err != nil {
+	if err := putOrSplit(last, rows[last]); err != nil {
 		return err
 	}
 	return b.CommitAt(index, nil)
