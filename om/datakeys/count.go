@@ -23,7 +23,7 @@ func count(ctx context.Context, tx *table.Txn, gateways []*ompb.AnnounceGateway,
 	for from := new(ompb.DataKeyPosition); from != nil && ctx.Err() == nil; {
 		page := Page(tx, from)
 		for _, key := range page.Keys {
-			if uses[key.WrappedBy()].GetObjects() == nil {
+			if uses[key.WrappedBy()].GetObjects() == nil { // the first object replaces the entry of an unused key
 				uses[key.WrappedBy()] = &ompb.KeyUse{KeyId: key.KeyId, KeyChecksum: key.KeyChecksum,
 					VaultVersion: key.VaultVersion(), Objects: map[string]uint64{}}
 			}
@@ -31,10 +31,12 @@ func count(ctx context.Context, tx *table.Txn, gateways []*ompb.AnnounceGateway,
 		}
 		from = page.Next
 	}
+	// A key that is in use has no UnusedSinceNs, and sorts first.
 	lastUse := func(use *ompb.KeyUse) int64 { return cmp.Or(use.UnusedSinceNs, math.MaxInt64) }
-	return slices.SortedFunc(maps.Values(uses), func(a, b *ompb.KeyUse) int {
+	sorted := slices.SortedFunc(maps.Values(uses), func(a, b *ompb.KeyUse) int {
 		return cmp.Or(cmp.Compare(lastUse(b), lastUse(a)), cmp.Compare(a.Fingerprint(), b.Fingerprint()))
-	}), cmp.Or(ctx.Err(), tx.Err())
+	})
+	return sorted, cmp.Or(ctx.Err(), tx.Err())
 }
 
 // knownKeys returns the result of count for a store without objects, by fingerprint.
@@ -77,7 +79,8 @@ func decrypts(gateways []*ompb.AnnounceGateway, key *ompb.KeyUse) bool {
 // only if no other gateway has the key. The gateways do not announce keys in Vault, and objects of the first release do
 // not say which key of an id they need.
 func gatewaysWithout(gateways []*ompb.AnnounceGateway, key *ompb.KeyUse) (titles []string) {
-	if key.UnusedSinceNs != 0 || key.VaultVersion != "" || key.KeyChecksum == "" {
+	canBeCompared := key.VaultVersion == "" && key.KeyChecksum != ""
+	if key.UnusedSinceNs != 0 || !canBeCompared {
 		return nil
 	}
 	for _, gateway := range gateways {

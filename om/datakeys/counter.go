@@ -1,7 +1,6 @@
 package datakeys
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -59,8 +58,13 @@ func (c *Counter) Poll(id string) (_ Count, ok bool) {
 		c.questions = map[string]question{}
 	}
 	maps.DeleteFunc(c.questions, func(_ string, q question) bool { return time.Since(q.polled) > questionsKept })
-	q := question{cmp.Or(c.questions[id].count, c.begun+1), time.Now()}
-	c.questions[id], c.wanted = q, max(c.wanted, q.count)
+	q, isKnown := c.questions[id]
+	if !isKnown {
+		q.count = c.begun + 1 // a count that is running may have read a state from before the question
+	}
+	q.polled = time.Now()
+	c.questions[id] = q
+	c.wanted = max(c.wanted, q.count)
 	return c.last, c.finished >= q.count
 }
 
@@ -84,12 +88,14 @@ func (c *Counter) Last(tx *table.Txn, gateways []*ompb.AnnounceGateway) (last Co
 func (c *Counter) Lacking(tx *table.Txn, gateways []*ompb.AnnounceGateway) (lines []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	keys, isCounted := c.last.Keys, !c.last.At.IsZero()
+	keys := c.last.Keys
+	isCounted := !c.last.At.IsZero()
 	if !isCounted {
 		keys = table.Backup.Get(tx, nil).GetKeys()
 	}
 	for _, key := range keys {
-		if without := gatewaysWithout(gateways, key); without != nil && (key.Total() > 0 || !isCounted) {
+		mayBeNeeded := key.Total() > 0 || !isCounted
+		if without := gatewaysWithout(gateways, key); without != nil && mayBeNeeded {
 			lines = append(lines,
 				fmt.Sprintf("key %s on %s (checksum %s)", key.KeyId, strings.Join(without, ", "), key.KeyChecksum))
 		}
@@ -106,7 +112,8 @@ func isChanging(tx *table.Txn, gateways []*ompb.AnnounceGateway) bool {
 		})
 	}
 	for _, gateway := range gateways {
-		if gateway.HasVault || len(gateway.EncryptionKeys) > 1 || slices.ContainsFunc(gateway.EncryptionKeys, isNew) {
+		mayHaveSeveral := gateway.HasVault || len(gateway.EncryptionKeys) > 1
+		if mayHaveSeveral || slices.ContainsFunc(gateway.EncryptionKeys, isNew) {
 			return true
 		}
 	}
@@ -131,10 +138,12 @@ func (c *Counter) CountIfDue(ctx context.Context, node *raftnode.Node, gateways 
 		result.At = time.Now()
 		if basis := basisOf(tx, gateways); basis != result.basis {
 			result.Keys, err = count(ctx, tx, gateways, result.At)
-			result.basis, record = basis, newRecord(tx, result.Keys)
+			result.basis = basis
+			record = newRecord(tx, result.Keys)
 		}
 		return err
 	})
+	// A count reads all objects, so the pause grows with its duration.
 	rest := shortestRest + countRest*time.Since(result.At)
 	if err == nil && record != nil {
 		_, err = node.Change(ctx, ompb.New(record))
@@ -171,25 +180,29 @@ func keyringsOf(gateways []*ompb.AnnounceGateway) (keyrings []string) {
 func (c *Counter) begin(changing bool, keyrings []string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	isOutdated := c.begun > 0 && len(keyrings) > 0 && !slices.Equal(keyrings, c.keyrings)
-	due := c.wanted > c.finished || isOutdated || (changing && !time.Now().Before(c.next))
-	if due {
-		c.begun = c.begun + 1
+	keysDiffer := len(keyrings) > 0 && !slices.Equal(keyrings, c.keyrings)
+	switch {
+	case c.wanted > c.finished, // a caller of Poll waits
+		c.begun > 0 && keysDiffer,              // the last count is outdated
+		changing && !time.Now().Before(c.next): // the regular count
+		c.begun++
 		c.keyrings = keyrings
+		return true
 	}
-	return due
+	return false
 }
 
 // newRecord returns the request that records as many of the keys as fit. It is nil if nothing has changed, or
 // nothing can be recorded yet.
 func newRecord(tx *table.Txn, keys []*ompb.KeyUse) *ompb.RecordKeyUses {
-	const framingBytes = 4
+	const framingBytes = 4 // protobuf's tag and length of each key
 	record := &ompb.RecordKeyUses{}
 	size := 0
 	for _, key := range keys {
 		key = proto.CloneOf(key)
 		key.Objects = nil
-		if size += proto.Size(key) + framingBytes; size <= state.MaxKeyUsesBytes {
+		size += proto.Size(key) + framingBytes
+		if size <= state.MaxKeyUsesBytes {
 			record.Keys = append(record.Keys, key)
 		}
 	}

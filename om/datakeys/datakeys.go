@@ -45,7 +45,10 @@ func Page(tx *table.Txn, from *ompb.DataKeyPosition) *ompb.DataKeyPage {
 	defer rows.Close()
 	more := rows.Seek(from.Row)
 	size := 0
-	for n := 0; more && n < pageRows && size < pageBytes; n, more = n+1, rows.Next() {
+	for range pageRows {
+		if !more || size >= pageBytes {
+			break
+		}
 		if key := all[from.Table].dataKey(rows); key != nil {
 			if from.WantPositions {
 				key.Position = &ompb.DataKeyPosition{Table: from.Table, Row: slices.Clone(rows.Key())}
@@ -53,10 +56,12 @@ func Page(tx *table.Txn, from *ompb.DataKeyPosition) *ompb.DataKeyPage {
 			page.Keys = append(page.Keys, key)
 			size += proto.Size(key)
 		}
+		more = rows.Next()
 	}
 	page.Next = &ompb.DataKeyPosition{Table: from.Table + 1, WrittenAfter: from.WrittenAfter}
 	if more {
-		page.Next.Table, page.Next.Row = from.Table, slices.Clone(rows.Key())
+		page.Next.Table = from.Table
+		page.Next.Row = slices.Clone(rows.Key())
 	}
 	return page
 }

@@ -19,11 +19,12 @@ func (c Count) Describe(gateways []*ompb.AnnounceGateway, keep time.Duration) (l
 	for _, key := range c.Keys {
 		unusedFor := time.Since(time.Unix(0, key.UnusedSinceNs))
 		inVault := key.VaultVersion != ""
+		recentlyInVault := inVault && unusedFor < shownWithoutBackup
 		switch {
 		case key.Total() > 0:
 			lines = append(lines, c.describeUsed(key, gateways))
 		case key.UnusedSinceNs == 0: // the key is ready for new objects
-		case unusedFor < keep, decrypts(gateways, key), inVault && keep == 0 && unusedFor < shownWithoutBackup:
+		case unusedFor < keep, decrypts(gateways, key), keep == 0 && recentlyInVault:
 			lines = append(lines, title(key)+" is needed by no object. "+describeRestorePoints(key, keep))
 		}
 	}
