@@ -37,14 +37,16 @@ func (d *Dispatcher) TrimBacklog(ctx context.Context, node *raftnode.Node) error
 	return nil
 }
 
+// trim drops the oldest events of one target, in batches, until at most Config.Backlog are left.
 func (d *Dispatcher) trim(ctx context.Context, node *raftnode.Node, target string) error {
 	for {
 		var waiting int
 		var oldest []*ompb.EventInfo
 		err := node.View(func(tx *table.Txn) error {
 			waiting = state.CountEvents(tx, target, d.cfg.Backlog+maxDropped)
+			excess := min(waiting-d.cfg.Backlog, maxDropped)
 			for _, e := range state.Events(tx, target, 0, 0) {
-				if len(oldest) >= min(waiting-d.cfg.Backlog, maxDropped) {
+				if len(oldest) >= excess {
 					break
 				}
 				oldest = append(oldest, &ompb.EventInfo{Target: e.Target, Index: e.Index, Ordinal: e.Ordinal})

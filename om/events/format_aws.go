@@ -89,11 +89,13 @@ func NewRecord(e *ompb.EventInfo, region string) Record {
 		},
 		event: e,
 	}
-	switch group, _, _ := strings.Cut(e.Event, ":"); group {
+	// As in AWS, creations and removals have the version 2.1 of the format, and the other groups have 2.3.
+	group, _, _ := strings.Cut(e.Event, ":")
+	switch group {
 	case "LifecycleExpiration":
 		r.EventVersion = "2.3"
 		r.UserIdentity.PrincipalID = "s3.amazonaws.com"
-	case "ObjectRemoved":
+	case "ObjectRemoved": // the object is gone, so the record has no size and no ETag
 	case "ObjectCreated":
 		r.S3.Object.Size = &e.Size
 		r.S3.Object.ETag = e.Etag

@@ -24,7 +24,8 @@ func (r Record) ofMinIO() Record {
 	r.RequestParameters.Region = r.AWSRegion
 	r.Source = &source{Host: r.event.ClientAddress, UserAgent: r.event.UserAgent}
 	if meta := r.event.Meta; meta != nil {
-		r.S3.Object.ContentType, r.S3.Object.UserMetadata = meta.Headers["Content-Type"], userMetadata(meta)
+		r.S3.Object.ContentType = meta.Headers["Content-Type"]
+		r.S3.Object.UserMetadata = userMetadata(meta)
 	}
 	return r
 }

@@ -57,6 +57,7 @@ func (r *Recent) Add(events []*ompb.EventInfo) {
 	}
 }
 
+// encode marshals an event into the current slab, or into a new one if it does not fit. The caller holds mu.
 func (r *Recent) encode(e *ompb.EventInfo) recentEvent {
 	if size := proto.Size(e); size > cap(r.slab) {
 		r.slab = make([]byte, 0, max(size, slabSize))
@@ -83,6 +84,7 @@ func (r *Recent) since(index uint64) (events []recentEvent, last uint64, more <-
 	if r.next == nil {
 		r.next = make(chan struct{})
 	}
+	// The index is never 0, because Listen takes that for a client's first request.
 	return events, max(r.last, index, 1), r.next
 }
 
@@ -95,7 +97,7 @@ func (d *Dispatcher) Listen(ctx context.Context, bucket uint64, req *ompb.Listen
 	for {
 		events, last, more := d.Recent.since(page.Next)
 		page.Next = last
-		if req.After == 0 {
+		if req.After == 0 { // a new listener only learns where the events end now
 			return page
 		}
 		d.fill(page, req, slices.DeleteFunc(events, func(e recentEvent) bool { return e.BucketID != bucket }))
@@ -114,8 +116,9 @@ func (d *Dispatcher) Listen(ctx context.Context, bucket uint64, req *ompb.Listen
 // DeleteObjects can take megabytes.
 func (d *Dispatcher) fill(page *ompb.EventPage, req *ompb.ListenEvents, events []recentEvent) {
 	rule := &notification.Rule{Events: req.Events, Prefix: req.Prefix, Suffix: req.Suffix}
-	var entry uint64
-	var ofEntry, size uint32
+	var entry uint64   // the raft index of the last matching event
+	var ofEntry uint32 // the matching events of that entry so far
+	var size uint32    // of the page, in bytes
 	e := new(ompb.EventInfo)
 	for _, recent := range events {
 		_ = proto.Unmarshal(recent.encoded, e) // this process has encoded the event
@@ -127,12 +130,13 @@ func (d *Dispatcher) fill(page *ompb.EventPage, req *ompb.ListenEvents, events [
 			ofEntry = 0
 		}
 		if req.PageBytes > 0 && size >= req.PageBytes {
+			// The next page reads this entry again, and skips what was sent of it.
 			page.Next = entry - 1
 			page.Skip = ofEntry
 			return
 		}
 		ofEntry++
-		if entry == req.After+1 && ofEntry <= req.Skip {
+		if entry == req.After+1 && ofEntry <= req.Skip { // the previous page had this event
 			continue
 		}
 		record := d.listened(e)

@@ -55,7 +55,7 @@ func (t *Target) Send(ctx context.Context, records []Record) error {
 func (t *Target) encode(r Record) ([]byte, error) {
 	if t.minio {
 		r = r.ofMinIO()
-		r.S3.Object.Key = url.QueryEscape(r.event.Key)
+		r.S3.Object.Key = url.QueryEscape(r.event.Key) // unlike in AWS's format, slashes are escaped too
 	}
 	if t.kind == "file" {
 		return json.Marshal(r)
@@ -111,7 +111,8 @@ func open(where string, trusted *x509.CertPool) (t *Target, err error) {
 	t = &Target{}
 	where, t.minio = strings.CutPrefix(where, "minio:")
 	var rest string
-	switch t.kind, rest, _ = strings.Cut(where, ":"); t.kind {
+	t.kind, rest, _ = strings.Cut(where, ":")
+	switch t.kind {
 	case "webhook":
 		t.publisher, err = newWebhook(rest, trusted)
 	case "file":

@@ -86,8 +86,10 @@ func (t *amqpTarget) open() (err error) {
 		return err
 	}
 	if kind := t.options.Get("exchange_type"); kind != "" {
-		durable, deleted := t.options.Get("durable") != "false", t.options.Get("auto_deleted") == "true"
-		if err := t.channel.ExchangeDeclare(t.exchange, kind, durable, deleted, false, false, nil); err != nil {
+		durable := t.options.Get("durable") != "false"
+		deleted := t.options.Get("auto_deleted") == "true"
+		const internal, noWait = false, false
+		if err := t.channel.ExchangeDeclare(t.exchange, kind, durable, deleted, internal, noWait, nil); err != nil {
 			return err
 		}
 	}
@@ -96,11 +98,12 @@ func (t *amqpTarget) open() (err error) {
 }
 
 func (t *amqpTarget) send(ctx context.Context, messages []payload) error {
+	const immediate = false
 	confirmations := make([]*amqp.DeferredConfirmation, len(messages))
 	for i, m := range messages {
 		var err error
 		confirmations[i], err = t.channel.PublishWithDeferredConfirmWithContext(ctx,
-			t.exchange, t.routingKey, t.mandatory, false,
+			t.exchange, t.routingKey, t.mandatory, immediate,
 			amqp.Publishing{ContentType: "application/json", DeliveryMode: amqp.Persistent, Body: m.body})
 		if err != nil {
 			return err
@@ -116,7 +119,7 @@ func (t *amqpTarget) send(ctx context.Context, messages []payload) error {
 		}
 	}
 	select {
-	case r, ok := <-t.returned: // comes before the confirmation
+	case r, ok := <-t.returned: // the server returns a message before it confirms it, so there is no need to wait
 		if ok {
 			return fmt.Errorf("no queue gets the messages of exchange %q with routing key %q: %s",
 				t.exchange, t.routingKey, r.ReplyText)

@@ -38,7 +38,7 @@ var tlsOptions = []string{"cacertfile", "certfile", "keyfile", "verify"}
 // do not contain the password.
 func parseBroker(address string, trusted *x509.CertPool, options ...string) (*broker, error) {
 	u, err := url.Parse(address)
-	if err != nil || u.Hostname() == "" || strings.Contains(address, "#") || brokerPorts[u.Scheme] == "" {
+	if err != nil || !isBrokerURL(u, address) {
 		return nil, errors.New("a message broker needs a URL like amqp://host:port/")
 	}
 	b := &broker{host: u.Host, user: u.User.Username(), path: strings.TrimPrefix(u.Path, "/")}
@@ -51,7 +51,8 @@ func parseBroker(address string, trusted *x509.CertPool, options ...string) (*br
 	}
 	encrypted := strings.HasSuffix(u.Scheme, "s")
 	for name := range b.options {
-		if !slices.Contains(options, name) && !(encrypted && slices.Contains(tlsOptions, name)) {
+		isTLSOption := encrypted && slices.Contains(tlsOptions, name)
+		if !isTLSOption && !slices.Contains(options, name) {
 			return nil, fmt.Errorf("%s has no option %q", u.Scheme, name)
 		}
 	}
@@ -61,6 +62,15 @@ func parseBroker(address string, trusted *x509.CertPool, options ...string) (*br
 	return b, err
 }
 
+// isBrokerURL reports whether u, which is the parsed address, has a host, a known scheme and no fragment.
+func isBrokerURL(u *url.URL, address string) bool {
+	if strings.Contains(address, "#") {
+		return false
+	}
+	return u.Hostname() != "" && brokerPorts[u.Scheme] != ""
+}
+
+// tlsConfig returns the configuration that the tlsOptions in a URL describe.
 func tlsConfig(options url.Values, trusted *x509.CertPool) (*tls.Config, error) {
 	c := authorities.TLS(trusted)
 	c.InsecureSkipVerify = options.Get("verify") == "false"
@@ -94,7 +104,8 @@ func (b *broker) dial(ctx context.Context) (net.Conn, error) {
 
 // within calls f, which uses conn, and closes conn if ctx ends before f returns.
 func within(ctx context.Context, conn net.Conn, f func() error) error {
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	defer stop()
 	err := f()
 	if err != nil && ctx.Err() != nil {
 		return ctx.Err()

@@ -75,7 +75,8 @@ func (t *kafkaTarget) publish(ctx context.Context, messages []payload) error {
 	for i, m := range messages {
 		records[i] = &kgo.Record{Key: m.object, Value: m.body}
 	}
-	defer context.AfterFunc(ctx, t.close)() // the client would try for longer
+	stop := context.AfterFunc(ctx, t.close) // otherwise the client would keep trying after ctx has ended
+	defer stop()
 	err := t.client.ProduceSync(ctx, records...).FirstErr()
 	if errors.Is(err, kgo.ErrClientClosed) && ctx.Err() != nil {
 		return ctx.Err()

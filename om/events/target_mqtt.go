@@ -54,7 +54,7 @@ func (t *mqttTarget) connect(ctx context.Context) (err error) {
 	}
 	p := packets.NewControlPacket(packets.Connect).(*packets.ConnectPacket)
 	p.ProtocolName = "MQTT"
-	p.ProtocolVersion = 4
+	p.ProtocolVersion = 4 // stands for 3.1.1
 	p.CleanSession = true
 	p.ClientIdentifier = "ozone-" + rand.Text()[:16] // some brokers allow 23 characters
 	p.UsernameFlag = t.user != ""
@@ -83,7 +83,8 @@ func (t *mqttTarget) exchange(ctx context.Context, messages []payload) error {
 	return within(ctx, t.socket, func() error {
 		waiting := map[uint16]bool{}
 		for _, m := range messages {
-			if t.last++; t.last == 0 { // is not a valid id
+			t.last++
+			if t.last == 0 { // the counter has wrapped around, and 0 is not a valid id
 				t.last++
 			}
 			waiting[t.last] = true

@@ -24,7 +24,7 @@ type webhook struct {
 
 func newWebhook(address string, trusted *x509.CertPool) (publisher, error) {
 	u, err := url.Parse(address)
-	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
+	if err != nil || !isWebURL(u) {
 		return nil, errors.New("a webhook needs the URL of a web server") // not err, which may show a password
 	}
 	token := ""
@@ -36,6 +36,11 @@ func newWebhook(address string, trusted *x509.CertPool) (publisher, error) {
 		Transport:     authorities.Transport(trusted),
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}, nil
+}
+
+func isWebURL(u *url.URL) bool {
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	return isHTTP && u.Host != ""
 }
 
 // publish makes one attempt for each message. deliver_and_retry.go repeats those that fail.
