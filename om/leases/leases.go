@@ -55,8 +55,10 @@ type job struct {
 // New returns the board of a term that begins now. For guestFile, see Board.
 func New(now time.Time, guestFile string) *Board {
 	b := &Board{began: now, guestFile: guestFile, jobs: map[string]*job{}}
+	// Only the certain absence of the file proves that no other process has a lease from before this start.
 	if _, err := os.Stat(guestFile); guestFile == "" || !errors.Is(err, fs.ErrNotExist) {
-		b.hasFile, b.guestUntil = guestFile != "", now.Add(Period)
+		b.hasFile = guestFile != ""
+		b.guestUntil = now.Add(Period)
 	}
 	return b
 }
@@ -66,14 +68,16 @@ func (b *Board) Lease(now time.Time, r *ompb.LeaseJob) (*ompb.JobLease, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	j := b.jobs[r.Job]
-	if r.Job == "" || r.Holder == "" || proto.Size(r) > maxRequest || (j == nil && len(b.jobs) >= maxJobs) {
+	hasNames := r.Job != "" && r.Holder != ""
+	isValid := hasNames && proto.Size(r) <= maxRequest
+	tooManyJobs := j == nil && len(b.jobs) >= maxJobs
+	if !isValid || tooManyJobs {
 		return nil, ozerr.New(ozerr.InvalidArgument, "a job needs a name, a holder and a short report, "+
 			"and there can be at most %d jobs", maxJobs)
 	}
 	j = cmp.Or(j, &job{since: now})
-	unknownHolder := now.Before(b.began.Add(Period)) && (!r.OwnProcess || now.Before(b.guestUntil))
-	if j.holder != r.Holder && (now.Before(j.until) || (unknownHolder && !r.Held)) {
-		return &ompb.JobLease{}, nil
+	if j.holder != r.Holder && b.mayHaveHolder(now, j, r) {
+		return &ompb.JobLease{}, nil // without a period, this is a refusal
 	}
 	if err := b.noteGuests(now, r); err != nil {
 		return nil, ozerr.Wrap(ozerr.Unavailable, err, "record the lease on job %s", r.Job)
@@ -85,21 +89,40 @@ func (b *Board) Lease(now time.Time, r *ompb.LeaseJob) (*ompb.JobLease, error) {
 		j.until = now
 		return &ompb.JobLease{}, nil
 	}
-	j.holder, j.until = r.Holder, now.Add(Period)
+	j.holder = r.Holder
+	j.until = now.Add(Period)
 	return &ompb.JobLease{PeriodNs: int64(Period)}, nil
 }
 
-// noteGuests creates or removes the guest file before r is granted.
+// mayHaveHolder reports whether somebody other than the sender of r may have the lease on a job.
+func (b *Board) mayHaveHolder(now time.Time, j *job, r *ompb.LeaseJob) bool {
+	if now.Before(j.until) {
+		return true
+	}
+	// The leases of the previous leader are unknown, and last for one period. Their holders may renew them.
+	inFirstPeriod := now.Before(b.began.Add(Period))
+	if !inFirstPeriod || r.Held {
+		return false
+	}
+	// om's own process waits only if another process may have had a lease.
+	return !r.OwnProcess || now.Before(b.guestUntil)
+}
+
+// noteGuests creates or removes the guest file before r is granted. The file tells the next start that a process
+// other than om's own may still have a lease.
 func (b *Board) noteGuests(now time.Time, r *ompb.LeaseJob) error {
+	if b.guestFile == "" {
+		return nil
+	}
 	switch {
-	case b.guestFile == "":
 	case !r.OwnProcess:
 		if !b.hasFile {
 			if _, err := atomicfile.CreateFile(b.guestFile, nil); err != nil {
 				return err
 			}
 		}
-		b.hasFile, b.guestUntil = true, now.Add(Period)
+		b.hasFile = true
+		b.guestUntil = now.Add(Period)
 	case b.hasFile && now.After(b.guestUntil):
 		b.hasFile = false
 		_ = os.Remove(b.guestFile) // if it stays, the next start waits for one period
@@ -124,7 +147,8 @@ func (b *Board) Expect(name string, r *ompb.JobReport) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	j := cmp.Or(b.jobs[name], &job{since: b.began})
-	b.jobs[name], j.report = j, cmp.Or(j.report, r)
+	b.jobs[name] = j
+	j.report = cmp.Or(j.report, r)
 }
 
 // Forget removes a job, unless somebody has its lease.
