@@ -51,7 +51,9 @@ func expiredUploads(ctx context.Context, tx *table.Txn, before int64) ([]*ompb.A
 					old = append(old, &ompb.AbortUpload{Ref: list.Ref, Key: u.Key, UploadId: u.UploadId})
 				}
 			}
-			more, list.AfterKey, list.AfterUploadId = page.GetTruncated(), page.GetNextKey(), page.GetNextUploadId()
+			more = page.GetTruncated()
+			list.AfterKey = page.GetNextKey()
+			list.AfterUploadId = page.GetNextUploadId()
 		}
 	}
 	return old, tx.Err()

@@ -40,7 +40,7 @@ var errChanged = errors.New("the bucket or its rules have changed")
 
 func (x *expirer) run(ctx context.Context) error {
 	err := x.versions(ctx)
-	if err == nil || errors.Is(err, ozerr.DiskFull) { // aborts need no room
+	if err == nil || errors.Is(err, ozerr.DiskFull) { // aborts need no space
 		err = cmp.Or(x.uploads(ctx), err)
 	}
 	if x.removed+x.aborted > 0 {
@@ -57,7 +57,9 @@ func (x *expirer) run(ctx context.Context) error {
 func (x *expirer) load(tx *table.Txn) error {
 	b := state.Read(tx, ompb.New(&ompb.GetBucket{Ref: x.ref})).GetBucket()
 	index := b.GetDocuments()[kind]
-	if b.GetId() != x.id || index == 0 || (x.config != nil && index != x.index) {
+	isGone := b.GetId() != x.id || index == 0 // the bucket, or its rules
+	hasNewRules := x.config != nil && index != x.index
+	if isGone || hasNewRules {
 		return errors.Join(tx.Err(), errChanged)
 	}
 	x.bucket = b
@@ -113,14 +115,15 @@ func (x *expirer) findVersions(tx *table.Txn, list *ompb.ListVersions, now time.
 	page := state.Read(tx, ompb.New(list)).GetVersions()
 	versions := page.GetVersions()
 	if !page.GetTruncated() {
-		versions = append(versions, nil) // the end
+		versions = append(versions, nil) // x.walk holds back one version, and nil makes it return the last one
 	}
 	for _, v := range versions {
 		if ready := x.walk.next(v); ready != nil {
 			x.judge(tx, ready, now)
 		}
 	}
-	list.AfterKey, list.AfterVersion = page.GetNextKey(), page.GetNextVersion()
+	list.AfterKey = page.GetNextKey()
+	list.AfterVersion = page.GetNextVersion()
 	return page.GetTruncated()
 }
 
@@ -147,11 +150,12 @@ func (x *expirer) judge(tx *table.Txn, f *found, now time.Time) {
 		resp := state.Read(tx, ompb.New(get))
 		v.Tags = resp.GetKey().GetKey().GetMeta().GetTags()
 		v.TagsUnknown = false
-		if verdict = expiration.Judge(x.config, &v, x.days); verdict.Action == expiration.Keep ||
-			verdict.Due.After(now) {
+		verdict = expiration.Judge(x.config, &v, x.days)
+		if verdict.Action == expiration.Keep || verdict.Due.After(now) {
 			return
 		}
 	}
+	// The conditions make the deletion fail if a client changes the key before it is applied.
 	d := &ompb.KeyToDelete{
 		Key: v.Key, IfSerial: f.info.Serial,
 		Condition: &ompb.Condition{IfGeneration: f.info.Generation},
@@ -175,7 +179,7 @@ func (x *expirer) remove(ctx context.Context) error {
 		n := min(len(x.due), pageSize)
 		req := &ompb.Request{User: x.bucket.Owner, Actor: ompb.LifecycleActor, Op: &ompb.Request_DeleteKeys{
 			DeleteKeys: &ompb.DeleteKeys{Ref: x.ref, Keys: x.due[:n], Lifecycle: true}}}
-		if err := x.room(req); err != nil {
+		if err := x.checkSpace(req); err != nil {
 			return err
 		}
 		ctx, cancel := context.WithTimeout(ctx, changeTimeout)
@@ -186,12 +190,13 @@ func (x *expirer) remove(ctx context.Context) error {
 		}
 		for i, r := range resp.GetDeletes().GetResults() {
 			code := ozerr.CodeOf(ozerr.FromProto(r.Error))
-			if code == ozerr.Unavailable { // the log entry has no room for this one and the rest
+			if code == ozerr.Unavailable { // the log entry is full, so the next request begins with this key
 				n = i
 				break
 			}
 			x.outcomes.WithLabelValues(outcome(r, code)).Inc()
-			if r.Error == nil && (r.Existed || r.MarkerAdded) {
+			hadEffect := r.Existed || r.MarkerAdded
+			if r.Error == nil && hadEffect {
 				x.removed++
 			}
 		}
@@ -227,7 +232,8 @@ func (x *expirer) uploads(ctx context.Context) error {
 				due = append(due, &ompb.AbortUpload{Ref: x.ref, Key: u.Key, UploadId: u.UploadId})
 			}
 		}
-		list.AfterKey, list.AfterUploadId = page.GetNextKey(), page.GetNextUploadId()
+		list.AfterKey = page.GetNextKey()
+		list.AfterUploadId = page.GetNextUploadId()
 		return page.GetTruncated()
 	}
 	return x.pages(ctx, find, func(ctx context.Context) error {

@@ -39,8 +39,8 @@ func TestChangedVersionsStay(t *testing.T) {
 	}
 	cfg := DefaultConfig()
 	cfg.Day = time.Nanosecond
-	var noRoom error
-	service := New(cfg, zerolog.Nop(), goodClock{}, func(*ompb.Request) error { return noRoom }, prometheus.NewRegistry())
+	var noSpace error
+	service := New(cfg, zerolog.Nop(), goodClock{}, func(*ompb.Request) error { return noSpace }, prometheus.NewRegistry())
 	ref := &ompb.BucketRef{Volume: "s3u", Bucket: "bucket"}
 	submit(&ompb.Request{User: "u", Op: &ompb.Request_CreateBucket{CreateBucket: &ompb.CreateBucket{
 		Volume: ref.Volume, Bucket: ref.Bucket, S3: true, Replication: "ONE"}}})
@@ -86,11 +86,11 @@ func TestChangedVersionsStay(t *testing.T) {
 	if err != nil || len(x.due) != 3 {
 		t.Fatalf("%v is due, %v", x.due, err)
 	}
-	noRoom = ozerr.DiskFull
-	if err := x.remove(t.Context()); !errors.Is(err, noRoom) || len(x.due) != 3 {
+	noSpace = ozerr.DiskFull
+	if err := x.remove(t.Context()); !errors.Is(err, noSpace) || len(x.due) != 3 {
 		t.Fatalf("with a full disk, %v is still due, %v", x.due, err)
 	}
-	noRoom = nil
+	noSpace = nil
 	put("current")
 	remove("noncurrent", newest)
 	put("marker")
@@ -115,7 +115,7 @@ func TestChangedVersionsStay(t *testing.T) {
 	}
 }
 
-// While om has no room for deletions, rules still abort uploads, and the round says that it has to be repeated.
+// While om has no space for deletions, rules still abort uploads, and the round says that it has to be repeated.
 func TestUploadsAreAbortedWithoutRoom(t *testing.T) {
 	node, cfg := nodetest.Open(t), DefaultConfig()
 	cfg.Day = time.Nanosecond

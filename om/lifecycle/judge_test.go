@@ -32,8 +32,8 @@ func judged(t *testing.T, rule *expiration.Rule, requests ...*ompb.Request) *exp
 	if err != nil {
 		t.Fatal(err)
 	}
-	room := func(*ompb.Request) error { return nil }
-	x := New(DefaultConfig(), zerolog.Nop(), goodClock{}, room, prometheus.NewRegistry()).
+	space := func(*ompb.Request) error { return nil }
+	x := New(DefaultConfig(), zerolog.Nop(), goodClock{}, space, prometheus.NewRegistry()).
 		expirer(node, created.GetBucket())
 	err = node.View(func(tx *table.Txn) error {
 		err := x.load(tx)

@@ -57,25 +57,25 @@ type Clock interface {
 	Good() bool // while it is false, nothing is deleted because of its date
 }
 
-// Room returns an error if the disk of om has no room for a change.
-type Room func(*ompb.Request) error
+// SpaceCheck returns an error if the disk of om has no space for a change.
+type SpaceCheck func(*ompb.Request) error
 
 // Service carries out lifecycle rules and aborts expired uploads.
 type Service struct {
-	cfg      Config
-	log      zerolog.Logger
-	clock    Clock
-	room     Room
-	outcomes *prometheus.CounterVec
+	cfg        Config
+	log        zerolog.Logger
+	clock      Clock
+	checkSpace SpaceCheck
+	outcomes   *prometheus.CounterVec
 }
 
 // New returns a Service.
-func New(cfg Config, log zerolog.Logger, clock Clock, room Room, registry prometheus.Registerer) *Service {
+func New(cfg Config, log zerolog.Logger, clock Clock, checkSpace SpaceCheck, registry prometheus.Registerer) *Service {
 	outcomes := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "ozone_om_lifecycle_total", Help: "What lifecycle rules did: " +
 			"versions marked deleted, removed, found locked or changed; uploads aborted."}, []string{"outcome"})
 	registry.MustRegister(outcomes)
-	return &Service{cfg: cfg, log: log, clock: clock, room: room, outcomes: outcomes}
+	return &Service{cfg: cfg, log: log, clock: clock, checkSpace: checkSpace, outcomes: outcomes}
 }
 
 // Round carries out the rules of all buckets once. If it fails for one bucket, it continues with the

@@ -23,18 +23,20 @@ type versionRun struct{ last *found }
 func (w *versionRun) next(v *ompb.KeyInfo) *found {
 	before := w.last
 	if before != nil {
-		before.only = before.info.Latest && (v == nil || v.Key != before.info.Key)
+		isLastOfKey := v == nil || v.Key != before.info.Key
+		before.only = before.info.Latest && isLastOfKey
 	}
 	w.last = nil
 	if v == nil {
 		return before
 	}
 	w.last = &found{info: v}
-	if before != nil && before.info.Key == v.Key && !v.Latest {
-		// A renamed version keeps its date, and only its order says when it has replaced v. The writer of a copy from
-		// another store chooses both, so v is noncurrent only since that copy has arrived.
-		next := before.info
-		w.last.since = time.Unix(0, max(next.OrderNs, next.ModifiedNs, next.WrittenNs, v.ModifiedNs))
+	sameKey := before != nil && before.info.Key == v.Key
+	if sameKey && !v.Latest {
+		// v became noncurrent when its successor arrived. The successor's date can be too early for that: a renamed
+		// version keeps its date, and the writer of a copy from another store chooses both date and order.
+		successor := before.info
+		w.last.since = time.Unix(0, max(successor.OrderNs, successor.ModifiedNs, successor.WrittenNs, v.ModifiedNs))
 		w.last.newer = before.newer
 		if !before.info.Latest && !before.info.DeleteMarker {
 			w.last.newer++
