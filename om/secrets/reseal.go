@@ -15,6 +15,7 @@ const shownUnreadable = 10
 // Reseal answers ResealSecrets. It returns once it has seen a state in which no secret needs a further key.
 func (s *Service) Reseal(ctx context.Context) (*ompb.Response, error) {
 	result := &ompb.ResealedSecrets{}
+	// With a single key, there is nothing to do. Otherwise repeat, because secrets can change during a round.
 	for more := len(s.Sealer.further) > 0; more; {
 		if err := s.Node.ReadIndex(ctx); err != nil {
 			return nil, err
