@@ -48,7 +48,8 @@ func (s *Service) checkMayRelease() error {
 	return nil
 }
 
-// ReleaseLocks answers that request.
+// ReleaseLocks reverts, in a page of versions, the changes of object locks that an access key or a user has made in
+// the last day. If the request names neither, it only counts the versions by the authors of such changes.
 func (s *Service) ReleaseLocks(ctx context.Context, req *ompb.Request) (*ompb.ReleasedLocks, error) {
 	op := req.GetReleaseLocks()
 	r := &release{
@@ -69,8 +70,11 @@ func (s *Service) ReleaseLocks(ctx context.Context, req *ompb.Request) (*ompb.Re
 	default:
 		err = s.inBucket(op.Ref, r.plan)
 	}
-	if err != nil || op.DryRun || len(r.replace.Versions) == 0 {
+	if err != nil {
 		return r.result, err
+	}
+	if op.DryRun || len(r.replace.Versions) == 0 {
+		return r.result, nil
 	}
 	var names []string
 	for _, v := range r.replace.Versions {
@@ -85,7 +89,9 @@ func (s *Service) ReleaseLocks(ctx context.Context, req *ompb.Request) (*ompb.Re
 // age of that change is unknown.
 func (r *release) isRecent(by *ompb.Author) bool {
 	ofTheLastDay := r.now.Add(-state.Guarded).UnixNano() <= by.TimeNs && by.TimeNs <= r.now.UnixNano()
-	return ofTheLastDay && by.DateNs >= r.request.SinceNs && (r.request.UntilNs == 0 || by.DateNs < r.request.UntilNs)
+	beforeEnd := r.request.UntilNs == 0 || by.DateNs < r.request.UntilNs
+	inPeriod := by.DateNs >= r.request.SinceNs && beforeEnd
+	return ofTheLastDay && inPeriod
 }
 
 func (r *release) onlyCounts() bool { return r.request.AccessKey == "" && r.request.User == "" }
@@ -99,6 +105,7 @@ func (r *release) selects(by *ompb.Author) bool {
 	return r.isRecent(by) && userOf(by) == r.request.User
 }
 
+// plan examines a page of the versions of a bucket, and fills r.replace and r.result.
 func (r *release) plan(tx *table.Txn, b *ompb.BucketInfo) error {
 	if b.ObjectLock != nil {
 		r.readDefaults(tx, b)
@@ -116,12 +123,15 @@ func (r *release) plan(tx *table.Txn, b *ompb.BucketInfo) error {
 	return nil
 }
 
+// readDefaults reads the history of the bucket's default retention into r.defaults, and notes whether a default that a
+// selected change has set is still in effect.
 func (r *release) readDefaults(tx *table.Txn, b *ompb.BucketInfo) {
-	var first *ompb.SettingChange
+	var first *ompb.SettingChange // of the current unbroken series of selected changes; it has the value before them
 	for _, change := range changesOf(tx, b.Id, bucketsetting.ObjectLock, 0) {
-		first = cmp.Or(first, change)
 		if change.ByUndo || !r.selects(change.By) {
 			first = nil
+		} else if first == nil {
+			first = change
 		}
 		hadDefault := change.Before.GetProperty().GetObjectLock().GetMode() != ""
 		r.defaults = append(r.defaults, defaultChange{change.By, hadDefault, first})
@@ -136,13 +146,14 @@ func (r *release) addVersion(v *ompb.KeyInfo, pastRow []byte) {
 	if slices.EqualFunc(left, v.LockChanges, (*ompb.LockChange).Equal) {
 		return
 	}
-	if pastRow == nil {
+	if pastRow == nil { // a request without a bucket changes past versions
 		r.replace.Ref = r.request.Ref
 	}
 	version := &ompb.ReplaceLocks_Version{
 		Key: v.Key, VersionId: cmp.Or(v.VersionId, "null"), PastRow: pastRow, Found: v.LockChanges, Left: left,
 	}
-	r.replace.Versions, r.bytes = append(r.replace.Versions, version), r.bytes+proto.Size(version)
+	r.replace.Versions = append(r.replace.Versions, version)
+	r.bytes += proto.Size(version)
 	if !slices.EqualFunc(r.effective(left), r.effective(v.LockChanges), (*ompb.LockChange).Equal) {
 		r.result.Add(countOf(v, pastRow))
 	}
@@ -152,7 +163,8 @@ func (r *release) addVersion(v *ompb.KeyInfo, pastRow []byte) {
 // removed the default. So a release counts every version for which authorsOf names the key.
 func (r *release) effective(changes []*ompb.LockChange) []*ompb.LockChange {
 	return slices.DeleteFunc(slices.Clone(changes), func(change *ompb.LockChange) bool {
-		return len(change.DefaultAt) > 0 && change.Retention == nil && !r.defaultOf(change).hadDefault
+		gotNoDefault := len(change.DefaultAt) > 0 && change.Retention == nil
+		return gotNoDefault && !r.defaultOf(change).hadDefault
 	})
 }
 
@@ -174,11 +186,13 @@ func locksAfter(changes []*ompb.LockChange) *ompb.KeyInfo {
 func (r *release) leftOf(v *ompb.KeyInfo) (left []*ompb.LockChange) {
 	for i, change := range v.LockChanges {
 		// An undo gives its copy the default only for lack of a retention, and the release may bring one back.
-		needless := len(change.DefaultAt) > 0 && len(left) < i &&
-			locksAfter(left).Retention.GetUntilNs() > r.now.UnixNano()
+		followsReleased := len(left) < i
+		isLaterDefault := len(change.DefaultAt) > 0 && followsReleased
+		needless := isLaterDefault && locksAfter(left).Retention.GetUntilNs() > r.now.UnixNano()
 		if needless || r.selects(change.By) {
 			continue
 		}
+		// If the lock comes from a default that a selected change has set, the default from before applies instead.
 		if first := r.defaultOf(change).first; first != nil {
 			retention := first.Before.GetProperty().GetObjectLock().RetentionFrom(v.ModifiedNs)
 			change = &ompb.LockChange{By: change.By, Retention: retention, DefaultAt: first.By.Position}
@@ -190,6 +204,7 @@ func (r *release) leftOf(v *ompb.KeyInfo) (left []*ompb.LockChange) {
 
 // defaultOf returns the change of the default retention from which a lock comes, or the zero value.
 func (r *release) defaultOf(change *ompb.LockChange) defaultChange {
+	// The wanted change is the last one before the lock in the log. earlier is the number of those before the lock.
 	earlier, _ := slices.BinarySearchFunc(r.defaults, change.DefaultAt, func(d defaultChange, at []byte) int {
 		return bytes.Compare(d.by.Position, at)
 	})
@@ -199,15 +214,19 @@ func (r *release) defaultOf(change *ompb.LockChange) defaultChange {
 	return r.defaults[earlier-1]
 }
 
-// authorsOf returns who has changed the locks of v. If the request names the start of a theft, the authors of the
-// default retention count too, because a thief's default also decides the locks of honest users' uploads.
+// authorsOf returns who has changed the locks of v. If the request names the start of a compromise, the authors of the
+// default retention count too, because an attacker's default also decides the locks of honest users' uploads.
 func (r *release) authorsOf(v *ompb.KeyInfo) (authors []*ompb.Author) {
 	for _, change := range v.LockChanges {
 		hasEffect := len(change.DefaultAt) == 0 || change.Retention != nil // otherwise, the bucket had no default
 		if hasEffect {
 			authors = append(authors, change.By)
 		}
-		if d := r.defaultOf(change); d.by != nil && r.request.SinceNs != 0 && (hasEffect || d.hadDefault) {
+		d := r.defaultOf(change)
+		if d.by == nil || r.request.SinceNs == 0 {
+			continue
+		}
+		if hasEffect || d.hadDefault { // d has set the default, or has removed it
 			authors = append(authors, d.by)
 		}
 	}
@@ -249,7 +268,10 @@ func visitPage(tx *table.Txn, bucket uint64, from []byte, visit func(v *ompb.Key
 		if from[0] >= past {
 			pastRow = bytes.Clone(it.Key())
 		}
-		if examined++; v == nil || !visit(v, pastRow) || examined == maxExamined {
+		examined++
+		goOn := v != nil && visit(v, pastRow)
+		if !goOn || examined == maxExamined {
+			// The row key loses its bucket id, and the zero byte makes the next page begin after this row.
 			return slices.Concat(from[:1], it.Key()[8:], []byte{0})
 		}
 	}
@@ -277,7 +299,9 @@ func mayBeLocked(v *ompb.KeyInfo, now int64) bool {
 // back. A lock that is added meanwhile holds even without object lock.
 func (s *Service) checkNothingLocked(ref *ompb.BucketRef) error {
 	var from []byte
-	for began, now := time.Now(), s.Now().Earliest.UnixNano(); time.Since(began) < searchTime; {
+	began := time.Now()
+	now := s.Now().Earliest.UnixNano()
+	for time.Since(began) < searchTime {
 		err := s.inBucket(ref, func(tx *table.Txn, b *ompb.BucketInfo) (locked error) {
 			from = visitPage(tx, b.Id, from, func(v *ompb.KeyInfo, _ []byte) bool {
 				if mayBeLocked(v, now) {
@@ -286,7 +310,7 @@ func (s *Service) checkNothingLocked(ref *ompb.BucketRef) error {
 				}
 				return locked == nil
 			})
-			if from == nil {
+			if from == nil { // that was the last page, and no version is locked
 				return checkUploadsUnlocked(tx, b.Id)
 			}
 			return locked

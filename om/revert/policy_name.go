@@ -21,6 +21,7 @@ func checkPolicyName(b *ompb.BucketInfo, setting *ompb.Setting) error {
 	}
 	for _, statement := range policy.Statement {
 		for _, arn := range append(statement.Resource, statement.NotResource...) {
+			// For example, the pattern in "arn:aws:s3:::photos-*/2026/*" is "photos-*".
 			ofBucket, _, _ := strings.Cut(arn, "/")
 			pattern := ofBucket[strings.LastIndex(ofBucket, ":")+1:]
 			if matches, _ := path.Match(pattern, b.S3Name()); !matches {

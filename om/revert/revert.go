@@ -1,6 +1,6 @@
-// Package revert takes back what a stolen key has done to the settings of buckets and to the locks of versions. It
+// Package revert reverts what a stolen key has done to the settings of buckets and to the locks of versions. It
 // runs on the leader, which reads who has changed what, and proposes the changes that reverse it. The gateway only
-// asks which settings have changed, so only the admin key can take anything back.
+// asks which settings have changed, so only the admin key can revert anything.
 package revert
 
 import (
@@ -62,7 +62,9 @@ func deletedBucket(tx *table.Txn, id uint64) (*ompb.BucketInfo, error) {
 // change makes a change for the sender of a request.
 func (s *Service) change(ctx context.Context, of *ompb.Request, op proto.Message) error {
 	req := ompb.New(op)
-	req.User, req.RequestId, req.UndoesSetting = of.User, of.RequestId, of.GetUndoSettings() != nil
+	req.User = of.User
+	req.RequestId = of.RequestId
+	req.UndoesSetting = of.GetUndoSettings() != nil
 	resp, err := s.Write(ctx, req)
 	if err != nil {
 		return err

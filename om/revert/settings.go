@@ -43,13 +43,13 @@ func (s step) suspendsVersioning() bool {
 	return s.Setting == bucketsetting.Versioning && s.to.GetProperty().GetVersioning() != "Enabled"
 }
 
-// returnsToDefaultOfOneCopy reports whether the step would take back the redundancy that a bucket got when its store
+// returnsToDefaultOfOneCopy reports whether the step would revert the redundancy that a bucket got when its store
 // grew. A single copy that somebody has chosen has the scheme "none".
 func (s step) returnsToDefaultOfOneCopy() bool {
 	from := s.from.GetProperty().GetReplicationConfig()
 	to := s.to.GetProperty().GetReplicationConfig()
-	return to.GetReplication() == ompb.ReplicationOne && to.GetScheme() != ompb.SchemeNone &&
-		from.GetReplication() != ompb.ReplicationOne
+	toDefaultOfOne := to.GetReplication() == ompb.ReplicationOne && to.GetScheme() != ompb.SchemeNone
+	return toDefaultOfOne && from.GetReplication() != ompb.ReplicationOne
 }
 
 // withoutUnblocking splits the step of a public access block. The switches that were on come back, and those that are
@@ -58,12 +58,12 @@ func (s step) withoutUnblocking() []step {
 	present := s.from.GetProperty().GetPublicAccessBlock()
 	earlier := s.to.GetProperty().GetPublicAccessBlock()
 	both := blockingAll(present, earlier)
-	if proto.Equal(both, blockingAll(earlier)) {
+	if proto.Equal(both, blockingAll(earlier)) { // the step turns nothing off
 		return []step{s}
 	}
 	kept := step{SettingsUndo_Step: proto.CloneOf(s.SettingsUndo_Step)}
 	kept.Stays = `an undo turns none of its switches off; "aws s3api put-public-access-block" does that`
-	if proto.Equal(both, present) {
+	if proto.Equal(both, present) { // the step turns nothing on
 		return []step{kept}
 	}
 	property := &ompb.SetBucket{Change: &ompb.SetBucket_PublicAccessBlock{PublicAccessBlock: both}}
@@ -80,7 +80,9 @@ func blockingAll(blocks ...*ompb.PublicAccessBlock) *ompb.PublicAccessBlock {
 	return all
 }
 
-// UndoSettings answers that request. If one setting cannot be undone, its step has the error, and the others follow.
+// UndoSettings gives the settings of a bucket their earlier values. With DeletedId, it only compares them with those of
+// a deleted bucket; without a setting or a point in time, it only lists who has changed them.
+// If one setting cannot be undone, its step has the error, and the others follow.
 func (s *Service) UndoSettings(ctx context.Context, req *ompb.Request) (*ompb.SettingsUndo, error) {
 	r := req.GetUndoSettings()
 	p := &settingsPlan{SettingsUndo: &ompb.SettingsUndo{}, request: r}
@@ -156,7 +158,8 @@ func (p *settingsPlan) addUsers(tx *table.Txn, b *ompb.BucketInfo) error {
 			if change.By.Index() < u.First.Index() {
 				u.First = change.By
 			}
-			users[change.By.User], u.Settings = u, slices.Compact(append(u.Settings, name))
+			users[change.By.User] = u
+			u.Settings = slices.Compact(append(u.Settings, name))
 		}
 	}
 	p.Users = slices.SortedFunc(maps.Values(users), func(a, b *ompb.SettingsUndo_User) int {
@@ -166,25 +169,29 @@ func (p *settingsPlan) addUsers(tx *table.Txn, b *ompb.BucketInfo) error {
 	return nil
 }
 
-// addSteps plans the undo. It accepts the same moments as the undo of the objects.
+// addSteps plans the undo. It accepts the same points in time as the undo of the objects.
 func (p *settingsPlan) addSteps(tx *table.Txn, b *ompb.BucketInfo) error {
 	r := p.request
+	// The plan for the objects is needed only to translate the points in time to raft indexes.
 	resp := state.Read(tx, ompb.New(&ompb.PlanUndo{
 		Ref: r.Ref, At: r.At, Until: r.Until, Exact: r.Exact, AcceptIncomplete: true, Limit: 1,
 	}))
 	if resp.Error != nil {
 		return ozerr.FromProto(resp.Error)
 	}
-	p.bucket, p.BeforeIndex = b, tx.Index()
-	p.at, p.until = resp.GetUndoPlan().AtIndex, resp.GetUndoPlan().UntilIndex
-	if oldest := table.ClusterHistory.Get(tx, nil).GetOldestNs(); oldest > b.CreatedNs &&
-		(p.at < state.IndexAt(tx, oldest) || cmp.Or(r.At.GetTimeNs(), oldest) < oldest) {
+	p.bucket = b
+	p.BeforeIndex = tx.Index()
+	p.at = resp.GetUndoPlan().AtIndex
+	p.until = resp.GetUndoPlan().UntilIndex
+	oldest := table.ClusterHistory.Get(tx, nil).GetOldestNs()
+	mayHaveExpired := oldest > b.CreatedNs // some changes of the bucket's settings
+	if mayHaveExpired && p.beginsBefore(tx, oldest) {
 		p.KnownFromNs = oldest
 	}
 	var last []step // object lock and rules of replication prevent the suspension of versioning
 	for _, name := range bucketsetting.Names() {
 		switch s := p.stepFor(tx, name); {
-		case s.to == nil || proto.Equal(s.from, s.to):
+		case s.to == nil || proto.Equal(s.from, s.to): // nothing to revert
 		case s.suspendsVersioning():
 			last = append(last, s)
 		case name == bucketsetting.PublicAccessBlock && s.Stays == "":
@@ -197,26 +204,41 @@ func (p *settingsPlan) addSteps(tx *table.Txn, b *ompb.BucketInfo) error {
 	return nil
 }
 
+// beginsBefore reports whether the undo goes back to before the time ns.
+func (p *settingsPlan) beginsBefore(tx *table.Txn, ns int64) bool {
+	if p.at < state.IndexAt(tx, ns) {
+		return true
+	}
+	requested := p.request.At.GetTimeNs()
+	return requested != 0 && requested < ns
+}
+
 // stepFor returns the step that gives a setting its value before the first selected change. If no change is selected,
 // the step only names those of others. Without any change, it has no value.
 func (p *settingsPlan) stepFor(tx *table.Txn, name string) step {
 	s := step{SettingsUndo_Step: &ompb.SettingsUndo_Step{Setting: name}, from: state.Setting(tx, p.bucket, name)}
-	found := false
-	shared := false
+	found := false  // a selected change
+	shared := false // a change that is neither selected nor an undo has followed it
 	for _, change := range changesOf(tx, p.bucket.Id, name, p.at) {
 		user := userOf(change.By)
-		ofUser := cmp.Or(p.request.By, user) == user
+		ofUser := p.request.By == "" || p.request.By == user
 		selected := ofUser && change.By.Index() <= p.until
-		if s.to == nil || (selected && !found) {
+		isFirstSelected := selected && !found
+		if s.to == nil || isFirstSelected {
 			s.to = change.Before
 			s.ChangedNs = change.By.DateNs
 			s.Users = nil
 			found = selected
 		}
 		s.Users = addName(s.Users, user, usersOfAStep)
-		shared = shared || (found && !selected && !change.ByUndo)
+		mustStay := !selected && !change.ByUndo
+		if found && mustStay {
+			shared = true
+		}
 	}
-	switch at, unlocks := p.request.At.GetTimeNs(), s.to.GetProperty().GetNoObjectLock(); {
+	at := p.request.At.GetTimeNs()
+	unlocks := s.to.GetProperty().GetNoObjectLock()
+	switch {
 	case at != 0 && at < p.bucket.CreatedNs:
 		s.Stays = "the bucket did not exist at that point in time"
 	case s.suspendsVersioning() && p.bucket.Versioning == "Suspended":
@@ -224,13 +246,13 @@ func (p *settingsPlan) stepFor(tx *table.Txn, name string) step {
 	case s.returnsToDefaultOfOneCopy():
 		s.Stays = `the earlier default was one copy, which only "ozone sh bucket set-replication-config" brings back`
 	case !found:
-		s.Stays = "only an undo without --by and --until takes it back"
+		s.Stays = "only an undo without --by and --until reverts it"
 	case shared:
-		s.Stays = "it was changed again, so only an undo without --by and --until takes it back"
+		s.Stays = "it was changed again, so only an undo without --by and --until reverts it"
 	case s.from.GetProperty().GetObjectOwnership() == "BucketOwnerEnforced":
 		s.Stays = `an undo does not turn ACLs on again; "aws s3api put-bucket-ownership-controls" does that`
-	case p.request.Exact:
-	case unlocks && p.bucket.ObjectLock.GetMode() != "":
+	case p.request.Exact: // may turn off object lock and versioning, so the cases below do not apply
+	case unlocks && p.bucket.ObjectLock.GetMode() != "": // object lock stays on, but loses its default retention
 		s.to = &ompb.Setting{Value: &ompb.Setting_Property{Property: withoutDefault(nil)}}
 	case unlocks, s.suspendsVersioning():
 		s.Stays = "only --exact turns it off"
@@ -242,6 +264,7 @@ func withoutDefault(ref *ompb.BucketRef) *ompb.SetBucket {
 	return &ompb.SetBucket{Ref: ref, Change: &ompb.SetBucket_ObjectLock{ObjectLock: &ompb.ObjectLock{}}}
 }
 
+// carryOut proposes the changes that give a setting the value step.to.
 func (s *Service) carryOut(ctx context.Context, req *ompb.Request, step step) error {
 	ref := req.GetUndoSettings().Ref
 	switch to := step.to.Value.(type) {
@@ -254,11 +277,12 @@ func (s *Service) carryOut(ctx context.Context, req *ompb.Request, step step) er
 		return s.restoreTargets(ctx, req, step.from.GetTargets().Targets, to.Targets.Targets)
 	}
 	property := step.to.GetProperty()
-	if step.suspendsVersioning() {
+	if step.suspendsVersioning() { // versioning cannot return to "never enabled"
 		property.Change = &ompb.SetBucket_Versioning{Versioning: "Suspended"}
 	}
 	property.Ref = ref
 	if property.GetNoObjectLock() {
+		// The default retention goes first, and stays away even if object lock cannot be turned off.
 		if err := cmp.Or(s.change(ctx, req, withoutDefault(ref)), s.checkMayRelease()); err != nil {
 			return err
 		}
