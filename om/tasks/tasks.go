@@ -3,7 +3,6 @@
 package tasks
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -79,6 +78,7 @@ func (r *Runner) Run(ctx context.Context, interval time.Duration) {
 		running.Go(func() {
 			for range ticks.Every(ctx, interval) {
 				for r.round(ctx, lane) && ctx.Err() == nil {
+					// While there is more to do, the next round does not wait for a tick.
 				}
 			}
 		})
@@ -92,7 +92,7 @@ func (r *Runner) round(ctx context.Context, lane []*Task) (more bool) {
 		term, leads := r.leading()
 		if !leads {
 			t.since.Store(0)
-		} else if term != t.term || !time.Now().Before(t.next) || (t.Due != nil && t.Due(t.last)) {
+		} else if t.isDue(term) {
 			t.term = term
 			more = r.batch(ctx, t) || more
 		}
@@ -100,6 +100,15 @@ func (r *Runner) round(ctx context.Context, lane []*Task) (more bool) {
 	return more
 }
 
+// isDue reports whether the task should run now. Each task runs at the beginning of a leader's term.
+func (t *Task) isDue(term uint64) bool {
+	if term != t.term || !time.Now().Before(t.next) {
+		return true
+	}
+	return t.Due != nil && t.Due(t.last)
+}
+
+// batch runs one batch of a task, schedules the next one, and reports whether that should follow at once.
 func (r *Runner) batch(ctx context.Context, t *Task) bool {
 	if !t.Long {
 		var cancel context.CancelFunc
@@ -110,7 +119,7 @@ func (r *Runner) batch(ctx context.Context, t *Task) bool {
 	t.since.CompareAndSwap(0, t.last.UnixNano())
 	more, err := t.Batch(ctx)
 	switch {
-	case errors.Is(err, ozerr.NotLeader), errors.Is(err, ErrNotYet):
+	case errors.Is(err, ozerr.NotLeader), errors.Is(err, ErrNotYet): // due again at the next tick, but not late
 		t.next = t.last
 		t.since.Store(0)
 	case err != nil:
@@ -145,11 +154,11 @@ func (r *Runner) backlog(t *Task) (age time.Duration) {
 // Late describes the tasks that have fallen behind.
 func (r *Runner) Late() (late []string) {
 	for _, t := range r.tasks {
-		var limit time.Duration
+		limit := lateAfter
 		if t.Long || t.Oldest != nil { // a download can keep a deleted block for a day
-			limit = 24*time.Hour + lateAfter
+			limit += 24 * time.Hour
 		}
-		if age := r.backlog(t); age > cmp.Or(limit, lateAfter) {
+		if age := r.backlog(t); age > limit {
 			late = append(late, fmt.Sprintf("%s: %v", t.Name, age.Round(time.Minute)))
 		}
 	}
