@@ -32,7 +32,10 @@ const gapShown = 48 * time.Hour
 func (s Status) Late() bool { return s.Gap > gapShown }
 
 // Good reports whether the time is reliable enough to delete something because of its date.
-func (s Status) Good() bool { return s.Offset == 0 && s.Jump == 0 && !s.Blind }
+func (s Status) Good() bool {
+	clocksAgree := s.Offset == 0 && s.Jump == 0
+	return clocksAgree && !s.Blind
+}
 
 // String describes the status in one line.
 func (s Status) String() string {

@@ -31,7 +31,7 @@ const (
 	samples = 4
 )
 
-// Reading is the time at one moment. In normal operation the three are equal.
+// Reading is one reading of the clock. In normal operation the three are equal.
 type Reading struct {
 	// Date is the best estimate of the true time.
 	Date time.Time
@@ -111,20 +111,22 @@ func (c *Clock) own() (origin int64, elapsed time.Duration) {
 	return c.cfg.Wall().UnixNano() - int64(elapsed), elapsed
 }
 
-// Now returns the time.
+// Now returns the best estimate of the time, and an interval that contains the true time. It computes with the origins
+// of the clocks (see Clock), and converts them to times at the end.
 func (c *Clock) Now() Reading {
 	v := c.view.Load()
 	own, elapsed := c.own()
 	low, high := median(v.others, own)
 	date := own
-	if c.differ(own, clamp(own, low, high)) {
-		date = clamp(own, low, high)
+	if majority := clamp(own, low, high); c.differ(own, majority) { // most clocks overrule this machine's
+		date = majority
 	}
-	if v.starting && len(v.others) > 0 {
+	if v.starting && len(v.others) > 0 { // not all clocks have been heard, so even the slowest may be right
 		low = min(low, v.others[0])
 	}
 	earliest := min(date, low, v.steady, v.past)
 	latest := max(date, high, v.steady)
+	// Differences of up to MaxOffset are ignored.
 	if !c.differ(earliest, date) {
 		earliest = date
 	}
@@ -133,7 +135,7 @@ func (c *Clock) Now() Reading {
 	}
 	at := func(origin int64) time.Time { return time.Unix(0, origin+int64(elapsed)) }
 	r := Reading{Date: at(date), Earliest: at(earliest), Latest: at(latest)}
-	if v.blind {
+	if v.blind { // nothing may expire before the clock has been compared with a peer's
 		r.Earliest = time.Unix(0, 0)
 	}
 	return r
@@ -150,7 +152,9 @@ func (c *Clock) Passed(unixNano int64) {
 	first := !c.resumed
 	c.resumed = true
 	switch {
-	case unixNano == 0, first && own-past <= int64(c.cfg.MaxOffset), !first && past <= v.past:
+	case unixNano == 0,
+		first && own-past <= int64(c.cfg.MaxOffset), // the clock is hardly later, and needs no confirmation
+		!first && past <= v.past:                    // that time is known to be over already
 		return
 	}
 	v.past = past
@@ -174,7 +178,8 @@ func (c *Clock) Alone() bool {
 	if c.answered {
 		return false
 	}
-	c.answered, c.settled = true, c.cfg.Elapsed()+startup
+	c.answered = true
+	c.settled = c.cfg.Elapsed() + startup
 	return true
 }
 
@@ -203,7 +208,8 @@ func (c *Clock) Heard(id string, unixNano int64, elsewhere bool) {
 // Offset returns how far another clock is ahead of the date, negative if it is behind. It is 0 if they
 // agree, and for a clock without recent reports.
 func (c *Clock) Offset(id string) time.Duration {
-	date, elapsed := c.Now().Date, c.cfg.Elapsed()
+	date := c.Now().Date
+	elapsed := c.cfg.Elapsed()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	o := c.others[id]
@@ -233,6 +239,7 @@ func (c *Clock) Check() Status {
 	}
 	slices.Sort(v.others)
 	low, high := median(v.others, own)
+	// If the median has moved away from the steady time, the clocks have jumped together.
 	agreed := clamp(v.steady, low, high)
 	if c.accept(time.Duration(agreed-v.steady), elapsed, v.starting && len(v.others) > 0) {
 		v.steady = agreed
@@ -244,8 +251,8 @@ func (c *Clock) Check() Status {
 	if v.past != certain {
 		s.Gap = time.Duration(date - v.past)
 	}
-	if near := clamp(own, low, high); c.differ(own, near) {
-		s.Offset = time.Duration(own - near)
+	if c.differ(own, date) {
+		s.Offset = time.Duration(own - date)
 	}
 	if c.differ(agreed, v.steady) {
 		s.Jump = time.Duration(agreed - v.steady)
@@ -256,6 +263,7 @@ func (c *Clock) Check() Status {
 // confirm returns the next value of view.past. The clock of another machine confirms the date at once, or
 // contradicts it. Otherwise the limit catches up.
 func (c *Clock) confirm(past, date int64, elapsed time.Duration) int64 {
+	// Only the time since the last check counts, and none of the quiet period after the start.
 	step := catchUp * max(0, elapsed-max(c.checked, quiet))
 	c.checked = elapsed
 	if past == certain {
@@ -268,9 +276,10 @@ func (c *Clock) confirm(past, date int64, elapsed time.Duration) int64 {
 		if slices.Max(o.origins) >= date-int64(c.cfg.MaxOffset) {
 			return certain
 		}
-		step = 0
+		step = 0 // another machine says that it is earlier
 	}
-	if past += int64(step); past >= date {
+	past += int64(step)
+	if past >= date {
 		return certain
 	}
 	return past
@@ -305,6 +314,7 @@ func clamp(x, low, high int64) int64 { return min(max(x, low), high) }
 // median returns the lower and the upper median of the sorted others and own.
 func median(others []int64, own int64) (low, high int64) {
 	at, _ := slices.BinarySearch(others, own)
+	// nth returns an element of the list that inserting own would give, without allocating that list.
 	nth := func(n int) int64 {
 		switch {
 		case n < at:
