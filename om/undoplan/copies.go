@@ -18,6 +18,8 @@ type storedVersions struct {
 	relabelled bool          // see isRelabelled
 }
 
+// summarizeVersions divides the stored versions into the copies from another store that an exact undo removes, and
+// the versions that stay.
 func (p *planner) summarizeVersions() (s storedVersions) {
 	if p.Purpose != MakeExact {
 		return s
@@ -26,7 +28,8 @@ func (p *planner) summarizeVersions() (s storedVersions) {
 		if p.isUndone(v) && p.IsCopy(orderOf(v)) {
 			s.copies = append(s.copies, orderOf(v))
 		} else {
-			s.survivor, s.relabelled = cmp.Or(s.survivor, v), s.relabelled || p.isRelabelled(v)
+			s.survivor = cmp.Or(s.survivor, v)
+			s.relabelled = s.relabelled || p.isRelabelled(v)
 		}
 	}
 	slices.Reverse(s.copies)
@@ -35,8 +38,13 @@ func (p *planner) summarizeVersions() (s storedVersions) {
 
 // isUndone reports whether the arrival of a version in a bucket with versioning is among the changes to undo.
 func (p *planner) isUndone(v *ompb.KeyInfo) bool {
-	selected := p.names(v.Author()) || (p.By == "" && !p.Incomplete)
-	return p.Versioned && selected && v.Generation > p.At && v.Generation <= min(p.Until, p.Began)
+	if !p.Versioned {
+		return false
+	}
+	selectsAll := p.By == "" && !p.Incomplete
+	selected := selectsAll || p.names(v.Author())
+	inPeriod := p.At < v.Generation && v.Generation <= min(p.Until, p.Began)
+	return selected && inPeriod
 }
 
 // isImpersonated reports whether one of the copies has taken v's id. That copy must be removed before v is restored.
@@ -52,8 +60,13 @@ func (p *planner) isImpersonated(v *ompb.KeyInfo) bool {
 // the copies are removed.
 func (p *planner) regainsID(past *ompb.KeyInfo) bool {
 	id := past.VersionId
-	return p.Purpose == MakeExact && id != "" && p.WithOrder(orderOf(past)).GetFormerId() == id &&
-		(p.WithID(id) == nil || p.isImpersonated(past))
+	if p.Purpose != MakeExact || id == "" {
+		return false
+	}
+	if p.WithOrder(orderOf(past)).GetFormerId() != id {
+		return false
+	}
+	return p.WithID(id) == nil || p.isImpersonated(past)
 }
 
 // removalReplaces reports whether removing the copies makes the step for the current version unnecessary. This matters
@@ -62,10 +75,14 @@ func (p *planner) removalReplaces(step *ompb.UndoStep) bool {
 	if len(p.stored.copies) == 0 || p.TargetKeepsVersions() {
 		return false
 	}
-	switch newest, next := p.Newest(), p.stored.survivor; {
-	case !slices.Contains(p.stored.copies, orderOf(newest)) || newest.OrderNs <= newest.WrittenNs:
+	newest := p.Newest()
+	removesFutureCopy := slices.Contains(p.stored.copies, orderOf(newest)) && newest.OrderNs > newest.WrittenNs
+	if !removesFutureCopy {
 		return false
-	case next != nil && next.Generation >= p.firstChange:
+	}
+	next := p.stored.survivor // becomes the newest version
+	switch {
+	case next != nil && next.Generation >= p.firstChange: // a later write may stay on top if it is another user's
 		return !p.selects(next.Author())
 	case step.Restore.Delete:
 		return next == nil || next.DeleteMarker
@@ -78,9 +95,9 @@ func (p *planner) removalReplaces(step *ompb.UndoStep) bool {
 // that should end up as the newest version is kept if it is an object, and is replaced if it is a delete marker.
 func (p *planner) removeCopies(current *ompb.UndoStep, from Cursor) iter.Seq2[Cursor, *ompb.UndoStep] {
 	return func(yield func(Cursor, *ompb.UndoStep) bool) {
-		var newest *ompb.KeyInfo
+		var newest *ompb.KeyInfo // after the undo
 		switch {
-		case len(p.stored.copies) == 0 || from.Erased != (Position{}):
+		case len(p.stored.copies) == 0 || from.Erased != (Position{}): // or an earlier page had all copies
 			return
 		case current == nil:
 			newest = p.Newest()
@@ -89,7 +106,9 @@ func (p *planner) removeCopies(current *ompb.UndoStep, from Cursor) iter.Seq2[Cu
 		}
 		for _, o := range p.stored.copies {
 			isNewest := o == orderOf(newest)
-			if (isNewest && !newest.DeleteMarker) || o.older(from.Copy) {
+			stays := isNewest && !newest.DeleteMarker
+			onEarlierPage := o.older(from.Copy)
+			if stays || onEarlierPage {
 				continue
 			}
 			v := p.WithOrder(o)

@@ -37,6 +37,7 @@ func (p *planner) wouldChange() bool {
 
 // bringBack restores the version that the key had. A key that was created later and is deleted gets its last version.
 func (p *planner) bringBack() *ompb.UndoStep {
+	// If the key was a file that a mount had opened but not yet filled, the undo returns to the filled file.
 	if empty := p.periodAt(p.to); empty.isUnfilled() && !p.ToSnapshot {
 		if p.periodAfter(empty.End.Index).Version.GetSize() > 0 { // pyarrow writes its folder markers several times
 			p.warn(undowarning.Filled)
@@ -44,12 +45,12 @@ func (p *planner) bringBack() *ompb.UndoStep {
 		p.to = empty.End.Index
 	}
 	switch want := p.periodAt(p.to); {
-	case want.Version.SameVersion(p.Current) && !p.hiddenAtTarget(p.to): // appends stay
+	case want.Version.SameVersion(p.Current) && !p.hiddenAtTarget(p.to): // the key has the version; appends stay
 	case want.Version != nil:
 		return p.returnTo(want, p.to)
 	case p.Current == nil:
 		return p.returnTo(p.lastUpload(p.Until), present)
-	default:
+	default: // the key is new, and has no earlier content to return to
 		if replaced := p.periodAt(p.Current.CurrentSince - 1); replaced.Version != nil && !replaced.isUnfilled() {
 			p.warn(undowarning.Newer)
 		}
@@ -68,6 +69,7 @@ func (p *planner) makeExact() *ompb.UndoStep {
 	case p.Incomplete && p.By == "": // the key may have had a version that is gone
 		return nil
 	case p.Incomplete && cur.WrittenIndex <= p.to: // cur is a rename or a copy, and its source may be gone
+		// So the object stays, and loses only what the user has appended.
 		if index, _ := p.appendAfter(Period{Version: cur}, p.At, p.By); index != 0 {
 			return p.returnTo(Period{Version: cur}, index-1)
 		}
@@ -81,26 +83,37 @@ func (p *planner) makeExact() *ompb.UndoStep {
 
 // refill restores a key of a deleted bucket, unless the present bucket has an object of its own there.
 func (p *planner) refill() *ompb.UndoStep {
-	if p.Purpose == Refill && (p.Current == nil || p.wasRefilled()) {
+	if p.Purpose == Refill && p.isMissingOrRefilled() {
 		return p.bringBack()
 	}
 	if cur := p.Current; cur != nil {
-		// Equal ETags would prove nothing, because the writer of a copy can choose the ETag.
-		if p.DeletedID != 0 && !cur.SameObject(p.periodAfter(p.At).Version) &&
-			!cur.SameObject(p.lastUpload(present).Version) {
+		if p.DeletedID != 0 && !p.isFirstOrLastUpload(cur) {
 			p.warn(undowarning.Taken)
 		}
 		return nil
 	}
 	step := p.returnTo(p.lastUpload(present), present)
-	if step != nil && p.DeletedBy != "" && step.RemovedBy != p.DeletedBy {
+	if step == nil {
+		return nil
+	}
+	if p.DeletedBy != "" && step.RemovedBy != p.DeletedBy {
 		p.warn(undowarning.DeletedByOther)
 	}
 	return step
 }
 
-// wasRefilled reports whether the current version is a copy of one that the deleted bucket had at or after Undo.At.
-func (p *planner) wasRefilled() bool {
+// isFirstOrLastUpload reports whether v has the first content that the key had since Undo.At, or the last. Equal ETags
+// would prove nothing, because the writer of a copy can choose the ETag.
+func (p *planner) isFirstOrLastUpload(v *ompb.KeyInfo) bool {
+	return v.SameObject(p.periodAfter(p.At).Version) || v.SameObject(p.lastUpload(present).Version)
+}
+
+// isMissingOrRefilled reports whether the key has no current version, or a copy of one that the deleted bucket had at
+// or after Undo.At.
+func (p *planner) isMissingOrRefilled() bool {
+	if p.Current == nil {
+		return true
+	}
 	isSource := func(end Position) bool { return p.Current.SameObject(p.Period(end).Version) }
 	return slices.ContainsFunc(p.Removed, isSource)
 }
@@ -111,11 +124,18 @@ func (p *planner) wasRefilled() bool {
 func (p *planner) lastUpload(until uint64) Period {
 	for _, end := range slices.Backward(p.Removed) {
 		period := p.Period(end)
-		switch v, r := period.Version, period.Removal; {
-		case period.isEmpty() || end.Index > until:
-		case r.GetByUndo() && r.GetUnlisted() && p.Purpose == BringBack, !p.selects(r.GetUser()):
+		if period.isEmpty() || end.Index > until {
+			continue
+		}
+		r := period.Removal
+		byAdminUndo := r.GetByUndo() && r.GetUnlisted()
+		staysDeleted := byAdminUndo && p.Purpose == BringBack
+		if staysDeleted || !p.selects(r.GetUser()) {
 			return Period{}
-		case v.ByUndo || v.CurrentSince == v.AddedIndex || v.CurrentSince <= p.Existed:
+		}
+		v := period.Version
+		wasUncovered := !v.ByUndo && v.CurrentSince != v.AddedIndex
+		if !wasUncovered || v.CurrentSince <= p.Existed {
 			return period
 		}
 	}
@@ -137,7 +157,8 @@ func (p *planner) returnTo(period Period, index uint64) *ompb.UndoStep {
 // hiddenAtTarget reports whether the current version was uncovered after a raft index, by removals that a target of
 // replication does not get. Only a new version corrects that target.
 func (p *planner) hiddenAtTarget(index uint64) bool {
-	return p.Current.GetCurrentSince() > index && !p.Current.ByUndo && p.TargetKeepsVersions()
+	wasUncovered := p.Current.GetCurrentSince() > index && !p.Current.ByUndo
+	return wasUncovered && p.TargetKeepsVersions()
 }
 
 // restoreStep returns the step that brings back the version of a period as it was at a raft index.
@@ -148,13 +169,15 @@ func (p *planner) restoreStep(period Period, index uint64) *ompb.UndoStep {
 		},
 		Version: period.Version, RemovedNs: period.Removal.GetTimeNs(), RemovedBy: period.Removal.GetUser(),
 	}
-	if period.Version.Generation <= index {
+	if period.Version.Generation <= index { // nothing was appended later
 		return step
 	}
+	// A version that is still current has no removal, so the step names the first append that it cuts off.
 	if first, user := p.appendAfter(period, index, ""); first != 0 && period.Removal == nil {
 		step.RemovedNs = period.Version.ModifiedNs
 		step.RemovedBy = user
 	}
-	step.Restore.AtIndex, step.Version = index, p.Truncated(period.End, index)
+	step.Restore.AtIndex = index
+	step.Version = p.Truncated(period.End, index)
 	return step
 }

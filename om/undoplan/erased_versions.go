@@ -20,12 +20,16 @@ func (p *planner) putBackErased(current *ompb.UndoStep, from Cursor) iter.Seq2[C
 		for _, end := range p.removedFrom(from.Erased) {
 			period := p.Period(end)
 			returns := p.returns(period)
-			if planned[period.Version.Serial] || (!returns && !p.isUnsent(period)) {
+			if planned[period.Version.Serial] {
+				continue
+			}
+			if !returns && !p.isUnsent(period) {
 				continue
 			}
 			planned[period.Version.Serial] = returns
 			step := p.restoreStep(period, present)
 			step.Restore.Noncurrent = true
+			// For a version that stays away, the step only sends the removal again.
 			step.Restore.Delete = !returns
 			step.Restore.Resend = !returns
 			if !yield(Cursor{Erased: end}, p.withLongestCopy(step)) {
@@ -35,9 +39,12 @@ func (p *planner) putBackErased(current *ompb.UndoStep, from Cursor) iter.Seq2[C
 	}
 }
 
-// putsBack reports whether the step for the current version also returns that version to its place, with its id.
+// putsBack reports whether the step for the current version also returns that version itself, with its order and id.
 func (p *planner) putsBack(current *ompb.UndoStep) bool {
-	return !p.isImpersonated(current.Version) && !p.removalReplaces(current) && !p.regainsID(current.Version)
+	if p.isImpersonated(current.Version) || p.removalReplaces(current) {
+		return false
+	}
+	return !p.regainsID(current.Version)
 }
 
 // fallback returns what puts an erased version back if a client's write makes the step for the current version fail,
@@ -45,7 +52,10 @@ func (p *planner) putsBack(current *ompb.UndoStep) bool {
 func (p *planner) fallback(current *ompb.UndoStep) *ompb.KeyToRestore {
 	for _, end := range slices.Backward(p.Removed) {
 		period := p.Period(end)
-		if period.Version.SameVersion(current.Version) && p.returns(period) && p.putsBack(current) {
+		if !period.Version.SameVersion(current.Version) {
+			continue
+		}
+		if p.returns(period) && p.putsBack(current) {
 			restore := p.restoreStep(period, present).Restore
 			restore.Noncurrent = true
 			return restore
@@ -59,7 +69,10 @@ func (p *planner) fallback(current *ompb.UndoStep) *ompb.KeyToRestore {
 func (p *planner) withLongestCopy(step *ompb.UndoStep) *ompb.UndoStep {
 	r := step.Restore
 	v := step.Version
-	if !p.PastVersioned || v.VersionId != "" || v.DeleteMarker || r.RemovedIndex == 0 || r.Resend {
+	isNullObject := v.GetVersionId() == "" && !v.GetDeleteMarker()
+	mayHaveCopies := p.PastVersioned && isNullObject
+	restoresPast := r.RemovedIndex != 0 && !r.Resend
+	if !mayHaveCopies || !restoresPast {
 		return step
 	}
 	size := v.Size
@@ -68,7 +81,7 @@ func (p *planner) withLongestCopy(step *ompb.UndoStep) *ompb.UndoStep {
 			r.RemovedIndex = end.Index
 			r.RemovedOrdinal = end.Ordinal
 			size = other.Size
-			r.AtIndex = cmp.Or(r.AtIndex, v.Generation)
+			r.AtIndex = cmp.Or(r.AtIndex, v.Generation) // the current content still ends where v did
 		}
 	}
 	return step
@@ -76,21 +89,31 @@ func (p *planner) withLongestCopy(step *ompb.UndoStep) *ompb.UndoStep {
 
 // returns reports whether the undo must restore a past version to its key, or give the version its lost id back.
 func (p *planner) returns(period Period) bool {
-	v, selected := period.Version, p.isSelectedErasure(period) || p.isLeftoverMarker(period)
-	return selected && p.isOwed(v) && !p.wouldHide(v) && !p.wouldSurface(v) &&
-		(p.WithOrder(orderOf(v)) == nil || p.regainsID(v))
+	v := period.Version
+	selected := p.isSelectedErasure(period) || p.isLeftoverMarker(period)
+	if !selected || !p.isOwed(v) {
+		return false
+	}
+	if p.wouldHide(v) || p.wouldSurface(v) {
+		return false
+	}
+	isMissing := p.WithOrder(orderOf(v)) == nil
+	return isMissing || p.regainsID(v)
 }
 
 // isSelectedErasure reports whether a version was deleted by its id, in the period and by the user of the undo.
 func (p *planner) isSelectedErasure(period Period) bool {
-	return period.Removal.GetErased() && period.End.Index <= p.Until && p.selects(period.Removal.User)
+	erasedInPeriod := period.Removal.GetErased() && period.End.Index <= p.Until
+	return erasedInPeriod && p.selects(period.Removal.User)
 }
 
-// findFirstErased returns the raft index at which the selected changes first erased an object that is owed, or present.
+// findFirstErased returns the raft index at which the selected changes first deleted, by its id, an object that the key
+// should have again (see isOwed). It returns present if they never did.
 func (p *planner) findFirstErased() uint64 {
 	for _, end := range p.Removed {
 		period := p.Period(end)
-		if p.isSelectedErasure(period) && !period.Version.DeleteMarker && p.isOwed(period.Version) {
+		erasesObject := p.isSelectedErasure(period) && !period.Version.DeleteMarker
+		if erasesObject && p.isOwed(period.Version) {
 			return end.Index
 		}
 	}
@@ -100,19 +123,30 @@ func (p *planner) findFirstErased() uint64 {
 // isLeftoverMarker reports whether a delete marker was erased without uncovering anything, after the selected changes
 // had erased objects of its key. Those objects must not return without the marker, whoever has erased it, and whenever.
 func (p *planner) isLeftoverMarker(period Period) bool {
-	return period.Version.DeleteMarker && period.Removal.GetErased() && !period.Removal.ByUndo &&
-		period.End.Index >= p.firstErased() && p.periodAt(period.End.Index).Version == nil
+	erasesMarker := period.Version.DeleteMarker && period.Removal.GetErased()
+	if !erasesMarker || period.Removal.ByUndo {
+		return false
+	}
+	return period.End.Index >= p.firstErased() && p.periodAt(period.End.Index).Version == nil
 }
 
 // isOwed reports whether a version belongs to the state to which the key returns.
 func (p *planner) isOwed(v *ompb.KeyInfo) bool {
+	if v.AddedIndex <= p.Existed {
+		return true
+	}
+	// What other users have added before the first undone change belongs to that state too.
 	ofOthers := !p.selects(v.Author()) && v.AddedIndex < cmp.Or(p.firstChange, present)
-	return v.AddedIndex <= p.Existed || ofOthers || (p.Purpose == RefillLast && !v.DeleteMarker)
+	isRefilled := p.Purpose == RefillLast && !v.DeleteMarker
+	return ofOthers || isRefilled
 }
 
 // wouldHide reports whether v is a delete marker that would hide the object which must stay visible.
 func (p *planner) wouldHide(v *ompb.KeyInfo) bool {
-	return v.DeleteMarker && p.visible != nil && orderOf(p.visible).older(orderOf(v))
+	if p.visible == nil {
+		return false
+	}
+	return v.DeleteMarker && orderOf(p.visible).older(orderOf(v))
 }
 
 // wouldSurface reports whether v would become current although the undo does not change what the key shows.
@@ -120,22 +154,27 @@ func (p *planner) wouldSurface(v *ompb.KeyInfo) bool {
 	return p.ceiling != nil && p.ceiling.older(orderOf(v))
 }
 
-// holdBackSuperseded sets the ceiling of a key without a step for its current version, if an old version would
-// otherwise take the place of a newer one whose erasure is not undone.
+// holdBackSuperseded keeps erased versions away that would become current, in a key whose current version the undo
+// leaves alone. For example, if v1 was erased in the period and v2 afterwards, the outdated v1 must not return without
+// v2. The function sets p.ceiling, above which no version returns.
 func (p *planner) holdBackSuperseded() {
-	if !p.Versioned || (p.Purpose != BringBack && p.Purpose != MakeExact) || len(p.Removed) == 0 {
+	if p.Purpose != BringBack && p.Purpose != MakeExact {
+		return
+	}
+	if !p.Versioned || len(p.Removed) == 0 {
 		return
 	}
 	ceiling := orderOf(p.Newest())
-	highest := ceiling
+	highest := ceiling // of the versions that would show outdated content
 	for _, end := range p.Removed {
 		period := p.Period(end)
 		v := period.Version
 		if !ceiling.older(orderOf(v)) || !p.returns(period) {
 			continue
 		}
+		showsNothingNew := v.DeleteMarker || v.SameObject(p.Current)
 		// A later write stays on top even if v is dated in the future.
-		if v.DeleteMarker || v.SameObject(p.Current) || v.Serial < p.Newest().GetSerial() {
+		if showsNothingNew || v.Serial < p.Newest().GetSerial() {
 			ceiling = orderOf(v)
 		} else if highest.older(orderOf(v)) {
 			highest = orderOf(v)
@@ -152,9 +191,12 @@ func (p *planner) holdBackSuperseded() {
 func (p *planner) findVisible() *ompb.KeyInfo {
 	switch {
 	case p.Purpose == MakeExact && !p.Incomplete:
+		return nil
 	case p.Current != nil && p.Current.CurrentSince <= p.Began:
 		return p.Current
-	case p.Purpose == BringBack && p.hasChanged() && p.periodAt(p.to).Version == nil:
+	case p.Purpose != BringBack || !p.hasChanged():
+		return nil
+	case p.periodAt(p.to).Version == nil: // the key was created after the undo's point in time
 		return p.lastUpload(min(p.Began, p.Until)).Version
 	}
 	return nil
@@ -163,9 +205,17 @@ func (p *planner) findVisible() *ompb.KeyInfo {
 // isUnsent reports whether an exact undo must send a version's removal to a replication target that has missed it.
 // Targets miss a removal if the rules were off at the time, or if the request claimed to come from another store.
 func (p *planner) isUnsent(period Period) bool {
+	if p.Purpose != MakeExact {
+		return false
+	}
 	v := period.Version
 	r := period.Removal
-	gone := r.GetErased() || (!p.Versioned && !r.GetOverwritten() && !r.GetRetagged())
+	isDeletion := !r.GetOverwritten() && !r.GetRetagged()
+	deletedForGood := isDeletion && !p.Versioned
+	gone := r.GetErased() || deletedForGood
 	ofOtherStore := v.Replicated && !p.selects(r.GetUser())
-	return p.Purpose == MakeExact && gone && !ofOtherStore && r.GetSentTo() < p.TargetsOfRemoval(v)
+	if !gone || ofOtherStore {
+		return false
+	}
+	return r.GetSentTo() < p.TargetsOfRemoval(v)
 }

@@ -24,22 +24,27 @@ type event struct {
 
 // events yields the events after the undo's point in time, the latest first.
 func (p *planner) events(yield func(event) bool) {
-	next := Period{Version: p.Current}
-	erased := Period{}
+	next := Period{Version: p.Current} // the period that follows the one in the loop
+	erased := Period{}                 // the nearest later removal of a version that no state shows
 	for _, end := range slices.Backward(p.Removed) {
 		period := p.Period(end)
 		if period.isEmpty() {
 			erased = period
 			continue
 		}
-		if period.Removal.GetRetagged() && period.Version.SameVersion(erased.Version) && end.Index == erased.End.Index {
+		erasedInSameEntry := period.Version.SameVersion(erased.Version) && end.Index == erased.End.Index
+		if period.Removal.GetRetagged() && erasedInSameEntry {
 			period.Removal = erased.Removal // the entry that gave the version new tags has also removed it
 		}
 		r := period.Removal
-		events := p.eventsOf(next, r.GetRetagged() && period.Version.SameVersion(next.Version))
+		onlyRetagged := r.GetRetagged() && period.Version.SameVersion(next.Version)
+		events := p.eventsOf(next, onlyRetagged)
+		isReplaced := r.GetOverwritten() || r.GetErased()
+		replacedAnonymously := isReplaced && r.GetUser() == ""
 		for i, e := range events {
 			// A version cannot record an anonymous writer, and names its owner instead. The removal knows better.
-			if e.kind == written && e.index == end.Index && r.GetUser() == "" && (r.GetOverwritten() || r.GetErased()) {
+			isReplacement := e.kind == written && e.index == end.Index
+			if isReplacement && replacedAnonymously {
 				events[i].actor = ""
 			}
 		}
@@ -53,7 +58,11 @@ func (p *planner) events(yield func(event) bool) {
 		}
 		next = period
 	}
-	slices.Values(p.eventsOf(next, false))(yield)
+	for _, e := range p.eventsOf(next, false) { // of the earliest period
+		if !yield(e) {
+			return
+		}
+	}
 }
 
 // eventsOf returns the events before the end of a period, the latest first. retagged says that new tags began it.
@@ -63,16 +72,21 @@ func (p *planner) eventsOf(period Period, retagged bool) (events []event) {
 		return nil
 	}
 	if index, user := p.firstAppend(period); index != 0 {
-		events = append(events, event{appended, index, user, false, period})
+		events = append(events, event{kind: appended, index: index, actor: user, period: period})
 	}
 	newCopy := v.Imported && v.Generation > p.At
-	if newCopy && v.ByUndo && v.AddedIndex > v.Generation { // it may never have been current before an undo put it back
-		events = append(events, event{written, v.CurrentSince, v.Author(), true, period})
+	wasPutBack := v.ByUndo && v.AddedIndex > v.Generation
+	if newCopy && wasPutBack { // the copy may never have been current before, so no other event names its author
+		events = append(events,
+			event{kind: written, index: v.CurrentSince, actor: v.Author(), byUndo: true, period: period})
 	}
 	if !retagged && v.CurrentSince > p.At {
 		// If an undo uncovers a copy that another user has imported, the copy counts as a change of its own.
-		uncovered := newCopy && v.AddedIndex < v.CurrentSince && !p.names(v.Author())
-		events = append(events, event{written, v.CurrentSince, v.MadeCurrentBy(), v.ByUndo && !uncovered, period})
+		copyOfOther := newCopy && !p.names(v.Author())
+		uncovered := copyOfOther && v.AddedIndex < v.CurrentSince
+		byUndo := v.ByUndo && !uncovered
+		events = append(events,
+			event{kind: written, index: v.CurrentSince, actor: v.MadeCurrentBy(), byUndo: byUndo, period: period})
 	}
 	return events
 }
@@ -82,21 +96,22 @@ func (p *planner) firstAppend(period Period) (uint64, string) {
 	return p.appendAfter(period, max(p.At, period.Version.AddedIndex), p.By)
 }
 
-// findTarget sets firstChange and to.
+// findTarget finds the raft indexes of the first change to undo (p.firstChange), and of the state to which the key
+// returns (p.to).
 func (p *planner) findTarget() {
 	p.to = p.Existed
 	if p.By != "" {
 		p.findFirstChangeOfUser()
-		p.to = max(p.firstChange, p.Existed+1) - 1
+		p.to = max(p.firstChange, p.Existed+1) - 1 // just before that change, but not before p.Existed
 		return
 	}
 	switch first := p.periodAfter(p.At); {
-	case first.Version == nil:
-	case first.Version.CurrentSince > p.Existed:
+	case first.Version == nil: // the key has had no object since p.At
+	case first.Version.CurrentSince > p.Existed: // the key was created
 		p.firstChange = first.Version.CurrentSince
-	case first.End.Index != 0:
+	case first.End.Index != 0: // the object was deleted or overwritten
 		p.firstChange = first.End.Index
-	default:
+	default: // the object is still current, and can only have grown
 		p.firstChange, _ = p.firstAppend(first)
 	}
 }
@@ -110,9 +125,11 @@ func (p *planner) findFirstChangeOfUser() {
 	for e := range p.events {
 		switch {
 		case e.index > p.Until:
+			continue
 		case p.names(e.actor):
 			p.firstChange = min(cmp.Or(p.firstChange, present), e.index)
 		case e.byUndo:
+			continue
 		case p.wroteEvictedVersion(e): // the key returns to the last surviving version
 			p.firstChange = e.index
 			p.Incomplete = true
@@ -125,6 +142,10 @@ func (p *planner) findFirstChangeOfUser() {
 
 // wroteEvictedVersion reports whether e is an overwrite, and the version that firstChange has found was evicted.
 func (p *planner) wroteEvictedVersion(e event) bool {
-	return e.kind == removed && e.period.Removal.GetOverwritten() &&
-		p.firstChange != 0 && p.firstChange <= p.Thinned && p.periodAt(p.firstChange-1).Version == nil
+	isOverwrite := e.kind == removed && e.period.Removal.GetOverwritten()
+	mayBeEvicted := p.firstChange != 0 && p.firstChange <= p.Thinned
+	if !isOverwrite || !mayBeEvicted {
+		return false
+	}
+	return p.periodAt(p.firstChange-1).Version == nil
 }

@@ -42,7 +42,7 @@ type Details interface {
 	TargetsOfRemoval(*ompb.KeyInfo) uint32
 }
 
-// Position is a place in the log: a raft index, and an ordinal within that entry.
+// Position is a location in the log: a raft index, and an ordinal within that entry.
 type Position struct {
 	Index   uint64
 	Ordinal uint32
@@ -52,7 +52,7 @@ func (p Position) compare(q Position) int {
 	return cmp.Or(cmp.Compare(p.Index, q.Index), cmp.Compare(p.Ordinal, q.Ordinal))
 }
 
-// Order is the place of a version among those of its key.
+// Order is the position of a version among those of its key.
 type Order struct {
 	Ns     int64
 	Serial uint64
@@ -60,7 +60,12 @@ type Order struct {
 
 func orderOf(v *ompb.KeyInfo) Order { return Order{v.GetOrderNs(), v.GetSerial()} }
 
-func (o Order) older(p Order) bool { return o.Ns < p.Ns || (o.Ns == p.Ns && o.Serial < p.Serial) }
+func (o Order) older(p Order) bool {
+	if o.Ns != p.Ns {
+		return o.Ns < p.Ns
+	}
+	return o.Serial < p.Serial
+}
 
 // Period is the time during which a version was current. A noncurrent version that is erased gets an empty period.
 type Period struct {
@@ -103,11 +108,13 @@ func (p *planner) periodAt(index uint64) Period {
 // appendAfter returns the raft index and the user of the first append to a period's version after an index, or 0.
 // Unless by is "", only the appends of that user count.
 func (k *Key) appendAfter(period Period, index uint64, by string) (uint64, string) {
-	if period.Version.Generation <= index {
+	if period.Version.Generation <= index { // each append raises the generation, so the parts need not be read
 		return 0, ""
 	}
 	for _, part := range k.Parts(period.End) {
-		if a := part.Before; a.GetIndex() > index && (by == "" || by == ompb.UserName(a.User)) {
+		a := part.Before // nil unless the part was appended
+		selected := by == "" || by == ompb.UserName(a.GetUser())
+		if selected && a.GetIndex() > index {
 			return a.Index, a.User
 		}
 	}

@@ -10,8 +10,12 @@ import (
 // FillsNewFile reports whether r has overwritten an empty object v that the same user had just written. Mounts such as
 // goofys store an empty object when a file is opened, and the content when the file is closed.
 func FillsNewFile(r *ompb.Removal, v *ompb.KeyInfo) bool {
-	return v != nil && r.GetOverwritten() && v.Size == 0 && !r.ByUndo && r.User == v.MadeCurrentBy() &&
-		time.Duration(r.TimeNs-v.WrittenNs) < time.Minute
+	isEmpty := v != nil && v.Size == 0
+	if !isEmpty || !r.GetOverwritten() {
+		return false
+	}
+	byItsWriter := !r.ByUndo && r.User == v.MadeCurrentBy()
+	return byItsWriter && time.Duration(r.TimeNs-v.WrittenNs) < time.Minute
 }
 
 func (p Period) isUnfilled() bool { return FillsNewFile(p.Removal, p.Version) }
@@ -22,14 +26,19 @@ func (p *planner) endOfLastWrite() uint64 {
 	if p.Until == present {
 		return present
 	}
-	until, next := p.Until, p.periodAfter(p.Until)
-	if earlier := len(p.Removed) - len(p.removedFrom(Position{Index: until + 1})); earlier > 0 && next.Version != nil {
-		r := p.Period(p.Removed[earlier-1]).Removal
-		if r.GetOverwritten() && !r.ByUndo && time.Duration(next.Version.WrittenNs-r.TimeNs).Abs() < time.Second {
+	until := p.Until
+	next := p.periodAfter(p.Until)
+	removedInPeriod := len(p.Removed) - len(p.removedFrom(Position{Index: until + 1}))
+	if removedInPeriod > 0 && next.Version != nil {
+		last := p.Period(p.Removed[removedInPeriod-1]).Removal
+		overwrittenByClient := last.GetOverwritten() && !last.ByUndo
+		if overwrittenByClient && time.Duration(next.Version.WrittenNs-last.TimeNs).Abs() < time.Second {
 			until = max(until, next.Version.CurrentSince)
 		}
 	}
-	if since := next.Version.GetCurrentSince(); next.isUnfilled() && p.At < since && since <= until {
+	since := next.Version.GetCurrentSince()
+	openedInPeriod := p.At < since && since <= until
+	if openedInPeriod && next.isUnfilled() {
 		return next.End.Index
 	}
 	return until
@@ -57,11 +66,15 @@ func BeforeLastLoss(key Key, user string) (index uint64) {
 		period := key.Period(end)
 		v := period.Version
 		r := period.Removal
+		wasUncovered := !v.ByUndo && v.AddedIndex < v.CurrentSince
+		erasesUncovered := wasUncovered && r.GetErased()
 		switch {
 		case period.isEmpty(), period.isUnfilled(), r.GetRetagged(), !selection.selects(r.GetUser()):
+			continue // no content was lost, or not to this user
 		case r.GetByUndo() && key.Current != nil: // a repeated undo must not bring the damage back
-		case r.GetErased() && !v.ByUndo && v.AddedIndex < v.CurrentSince && key.lostVersionAt(v.CurrentSince):
-			index = end.Index - 1 // the erasure of a newer version has uncovered this one
+			continue
+		case erasesUncovered && key.lostVersionAt(v.CurrentSince):
+			index = end.Index - 1 // the erasure of a newer version has uncovered this one, so the loss began earlier
 		default:
 			return end.Index - 1
 		}

@@ -84,13 +84,14 @@ func Plan(u Undo, key Key, from Cursor) Decision {
 	p.Until = p.endOfLastWrite()
 	p.stored = p.summarizeVersions()
 	p.findTarget()
-	p.visible, p.firstErased = p.findVisible(), sync.OnceValue(p.findFirstErased)
+	p.visible = p.findVisible()
+	p.firstErased = sync.OnceValue(p.findFirstErased)
 	current := p.stepForCurrent()
 	if current == nil {
 		p.holdBackSuperseded()
 	}
 	steps := p.steps(current, from)
-	if warning := p.leavesOut(current); warning != "" {
+	if warning := p.leavesOut(current); warning != "" { // the key is a work file, which must not come back
 		p.warn(warning)
 		current = nil
 		steps = onlyDeletions(p.steps(nil, from))
@@ -103,8 +104,12 @@ func Plan(u Undo, key Key, from Cursor) Decision {
 // erased versions.
 func (p *planner) steps(current *ompb.UndoStep, from Cursor) iter.Seq2[Cursor, *ompb.UndoStep] {
 	return func(yield func(Cursor, *ompb.UndoStep) bool) {
-		hasVersions := p.DeletedID == 0 && (p.Versioned || (p.Current == nil && current == nil))
-		if from == (Cursor{}) && current != nil && !p.removalReplaces(current) {
+		// Without versioning, the only further steps send the deletion of a key to the targets of replication.
+		staysDeleted := p.Current == nil && current == nil
+		mayHaveMore := p.Versioned || staysDeleted
+		hasVersions := mayHaveMore && p.DeletedID == 0 // a deleted bucket gives only current versions
+		beginsWithCurrent := from == (Cursor{}) && current != nil
+		if beginsWithCurrent && !p.removalReplaces(current) {
 			if hasVersions {
 				current.Otherwise = p.fallback(current)
 			}

@@ -13,30 +13,49 @@ func (p *planner) warn(kind undowarning.Kind) { p.warnings = append(p.warnings, 
 // addWarnings names the changes that stay, whatever the purpose.
 // current is the step for the current version, or nil.
 func (p *planner) addWarnings(current *ompb.UndoStep) {
+	if p.By != "" {
+		p.warnOfOtherUsers()
+	}
+	bringsBack := current != nil && p.Purpose == BringBack
+	if bringsBack && p.periodAt(p.to).Version == nil {
+		p.warn(undowarning.ShortLived)
+	}
+	if p.Versioned && p.endsUncovered(current) {
+		p.warn(undowarning.Uncovered)
+	}
+	skipsExpirations := !p.selects(ompb.LifecycleActor) && p.DeletedID == 0
+	if skipsExpirations && p.hasExpired() {
+		p.warn(undowarning.Expired)
+	}
+	v := current.GetVersion()
+	if p.stored.relabelled || p.isRelabelled(v) {
+		p.warn(undowarning.Relabelled)
+	}
+	restoresRelabelled := p.isRelabelled(v) && !current.Restore.Delete
+	if restoresRelabelled && IsPublicACL(v.GetAcl()) {
+		p.warn(undowarning.Published)
+	}
+}
+
+// warnOfOtherUsers adds a warning if an undo for one user leaves changes of other users in the key.
+func (p *planner) warnOfOtherUsers() {
+	exactUntilNow := p.Purpose == MakeExact && p.Until == present
 	switch {
-	case p.By == "":
 	case p.DeletedID == 0 && p.wasChangedSince(p.At):
 		p.warn(undowarning.ChangedSince)
 	case p.isShared():
 		p.warn(undowarning.Shared)
-	case p.Purpose == MakeExact && p.Until == present && p.wasLastChangedByOther():
+	case exactUntilNow && p.wasLastChangedByOther():
 		p.warn(undowarning.OfOthers)
 	}
-	if current != nil && p.Purpose == BringBack && p.periodAt(p.to).Version == nil {
-		p.warn(undowarning.ShortLived)
+}
+
+// endsUncovered reports whether the key shows an object after the undo only because a delete marker was erased.
+func (p *planner) endsUncovered(current *ompb.UndoStep) bool {
+	if current == nil {
+		return p.staysUncovered()
 	}
-	if p.Versioned && (p.restoresUncovered(current) || (current == nil && p.staysUncovered())) {
-		p.warn(undowarning.Uncovered)
-	}
-	if !p.selects(ompb.LifecycleActor) && p.DeletedID == 0 && p.hasExpired() {
-		p.warn(undowarning.Expired)
-	}
-	if p.stored.relabelled || p.isRelabelled(current.GetVersion()) {
-		p.warn(undowarning.Relabelled)
-	}
-	if v := current.GetVersion(); p.isRelabelled(v) && !current.Restore.Delete && IsPublicACL(v.GetAcl()) {
-		p.warn(undowarning.Published)
-	}
+	return p.restoresUncovered(current)
 }
 
 // IsPublicACL reports whether an ACL, which may be nil, grants something to everybody or to all signed callers.
@@ -49,32 +68,38 @@ func IsPublicACL(acl *ompb.ACL) bool {
 	return false
 }
 
-// restoresUncovered reports whether a step, which may be nil, restores an erased version that was current only because
+// restoresUncovered reports whether a step restores an erased version that was current only because
 // Undo.By had erased its delete marker. A wipe that begins with the markers leaves such versions.
 func (p *planner) restoresUncovered(step *ompb.UndoStep) bool {
-	if step == nil || step.Restore.RemovedIndex == 0 || p.By == "" {
+	if step.Restore.RemovedIndex == 0 || p.By == "" {
 		return false
 	}
 	period := p.Period(Position{step.Restore.RemovedIndex, step.Restore.RemovedOrdinal})
 	v := period.Version
-	return p.isSelectedErasure(period) && v.AddedIndex < v.CurrentSince && p.names(v.MadeCurrentBy()) &&
-		p.LostMarkerAt(v.CurrentSince)
+	if !p.isSelectedErasure(period) {
+		return false
+	}
+	uncoveredByUser := v.AddedIndex < v.CurrentSince && p.names(v.MadeCurrentBy())
+	return uncoveredByUser && p.LostMarkerAt(v.CurrentSince)
 }
 
 // staysUncovered reports whether a delete marker that a client has erased stays away, because it would hide an object.
 func (p *planner) staysUncovered() bool {
 	return slices.ContainsFunc(p.Removed, func(end Position) bool {
 		period := p.Period(end)
-		return p.isSelectedErasure(period) && !period.Removal.ByUndo && p.isOwed(period.Version) &&
-			p.wouldHide(period.Version)
+		if !p.isSelectedErasure(period) || period.Removal.ByUndo {
+			return false
+		}
+		return p.isOwed(period.Version) && p.wouldHide(period.Version)
 	})
 }
 
-// wasLastChangedByOther reports whether the key's latest change is neither an undo nor by Undo.By. A thief may have
+// wasLastChangedByOther reports whether the key's latest change is neither an undo nor by Undo.By. An attacker may have
 // made that change with a role, with a new user, or anonymously.
 func (p *planner) wasLastChangedByOther() bool {
 	for e := range p.events {
-		return !e.byUndo && !p.names(e.actor) && e.actor != ompb.LifecycleActor
+		byClient := !e.byUndo && e.actor != ompb.LifecycleActor
+		return byClient && !p.names(e.actor) // the first event is the latest
 	}
 	return false
 }
@@ -83,7 +108,7 @@ func (p *planner) wasLastChangedByOther() bool {
 // another user has changed the key later in the period. If the key's latest undo has brought the object back, or the
 // one from Undo.At, then later changes are ordinary work. If an earlier undo has done so, the next removal decides.
 func (p *planner) wasChangedSince(after uint64) bool {
-	var first event
+	var first event   // the earliest selected removal
 	var undos []event // the latest first
 	for e := range p.events {
 		if p.isSelectedRemoval(e) && e.index > after {
@@ -92,7 +117,8 @@ func (p *planner) wasChangedSince(after uint64) bool {
 			undos = append(undos, e)
 		}
 	}
-	if first.index == 0 || (p.hasChanged() && p.firstChange <= first.index) {
+	isUndoneNow := p.hasChanged() && p.firstChange <= first.index
+	if first.index == 0 || isUndoneNow {
 		return false
 	}
 	oldest := uint64(present) // when the oldest object that later undos have restored was written
@@ -102,8 +128,11 @@ func (p *planner) wasChangedSince(after uint64) bool {
 		}
 		v := e.period.Version
 		if v.SameObject(first.period.Version) || v.SameObject(p.periodAt(p.At).Version) {
-			wasTakenBack := oldest < e.index
-			return wasTakenBack || (i > 0 && p.wasChangedSince(e.index))
+			if oldest < e.index { // a later undo has reverted this one
+				return true
+			}
+			isLatestUndo := i == 0
+			return !isLatestUndo && p.wasChangedSince(e.index)
 		}
 		oldest = min(oldest, v.WrittenIndex)
 	}
@@ -112,7 +141,9 @@ func (p *planner) wasChangedSince(after uint64) bool {
 
 // isSelectedRemoval reports whether an event is a deletion or overwrite that the undo for Undo.By is meant to revert.
 func (p *planner) isSelectedRemoval(e event) bool {
-	if e.kind != removed || e.byUndo || !p.names(e.actor) || e.index > p.Until {
+	isLoss := e.kind == removed && !e.byUndo
+	selected := p.names(e.actor) && e.index <= p.Until
+	if !isLoss || !selected {
 		return false
 	}
 	_, staysAway := p.removedWorkFile(e.period.Removal, e.period.Version)
@@ -125,11 +156,20 @@ func (p *planner) isShared() bool {
 	ofUser := p.firstChange != 0
 	ofOther := false
 	for e := range p.events {
-		if e.byUndo || e.index > p.Until || (e.kind == written && e.period.Version.ByUndo) || e.kind == appended {
+		if e.index > p.Until || e.kind == appended {
 			continue
 		}
-		ofUser, ofOther = ofUser || p.names(e.actor), ofOther || !p.names(e.actor)
-		if ofUser && ofOther && e.kind == removed {
+		isRestored := e.kind == written && e.period.Version.ByUndo
+		if e.byUndo || isRestored {
+			continue
+		}
+		if p.names(e.actor) {
+			ofUser = true
+		} else {
+			ofOther = true
+		}
+		ofBoth := ofUser && ofOther
+		if ofBoth && e.kind == removed {
 			return true
 		}
 	}

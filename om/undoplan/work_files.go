@@ -57,6 +57,10 @@ func isJobFile(key string, _ uint64) bool {
 // isLockFile reports whether an object looks like a lock of Terraform, restic, Pulumi, Hudi or a similar program. The
 // files in which package managers pin versions are no locks.
 func isLockFile(key string, size uint64) bool {
+	const sizeLimit = 2048 // bytes; a lock holds little more than the name of its owner
+	if size >= sizeLimit {
+		return false
+	}
 	switch strings.TrimSuffix(path.Base(key), ".lock") {
 	case "Cargo", "Chart", "Gemfile", "Pipfile", "Podfile", "bun", "composer", "deno", "dvc", "flake", "mix", "poetry",
 		"pubspec", "uv", "yarn":
@@ -64,14 +68,15 @@ func isLockFile(key string, size uint64) bool {
 	}
 	switch path.Ext(key) {
 	case ".tflock", ".lock", ".lck":
-		return size < 2048
+		return true
 	}
-	return size < 2048 && (strings.HasPrefix(key, "locks/") || strings.Contains(key, "/locks/"))
+	return strings.HasPrefix(key, "locks/") || strings.Contains(key, "/locks/")
 }
 
 // IsCleanup reports whether v, which may be nil, was removed by its own writer within a day.
 func IsCleanup(r *ompb.Removal, v *ompb.KeyInfo) bool {
-	return v != nil && r.User == v.MadeCurrentBy() && time.Duration(r.TimeNs-v.WrittenNs) < 24*time.Hour
+	byItsWriter := v != nil && r.User == v.MadeCurrentBy()
+	return byItsWriter && time.Duration(r.TimeNs-v.WrittenNs) < 24*time.Hour
 }
 
 // removedWorkFile returns the kind of the work file v, and whether it should stay away after its removal r. r may be
@@ -95,9 +100,12 @@ func (p *planner) leavesOut(step *ompb.UndoStep) undowarning.Kind {
 	}
 	r := p.periodAfter(step.Restore.RemovedIndex - 1).Removal
 	kind, staysAway := p.removedWorkFile(r, step.Version)
+	if !staysAway {
+		return ""
+	}
 	existsAnyway := p.Current != nil && r.GetOverwritten()
 	belongsToState := p.Purpose == MakeExact && !kind.corrupts
-	if !staysAway || existsAnyway || belongsToState {
+	if existsAnyway || belongsToState {
 		return ""
 	}
 	return kind.warning
