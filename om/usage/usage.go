@@ -27,7 +27,8 @@ type Collector struct {
 	next    []byte   // the row key at which the search for larger buckets goes on
 }
 
-// buckets returns the buckets that have metrics, with their usage.
+// buckets returns the buckets that have metrics, with their usage: the largest among those of the last call and the
+// next maxBuckets of the table. So no call reads all buckets, and yet the largest are found in the end.
 func (c *Collector) buckets(tx *table.Txn) (list []*ompb.BucketInfo) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -35,7 +36,9 @@ func (c *Collector) buckets(tx *table.Txn) (list []*ompb.BucketInfo) {
 	from := c.next
 	add := func(b *ompb.BucketInfo) {
 		if b != nil && !found[b.Id] {
-			found[b.Id], b.Usage, list = true, state.BucketUsage(tx, b), append(list, b)
+			found[b.Id] = true
+			b.Usage = state.BucketUsage(tx, b)
+			list = append(list, b)
 		}
 	}
 	c.next = nil
