@@ -20,7 +20,15 @@ func (s Shard) Number() int { return int(s & 0xff) }
 
 // Valid reports whether s is the replica, or a shard of a possible scheme.
 func (s Shard) Valid() bool {
-	return s == 0 || (s.Data() > 0 && s.Parity() > 0 && s.Data()+s.Parity() <= 64 && s.Number() < s.Data()+s.Parity())
+	const maxShards = 64
+	if s == 0 {
+		return true
+	}
+	if s.Data() == 0 || s.Parity() == 0 {
+		return false
+	}
+	shards := s.Data() + s.Parity()
+	return shards <= maxShards && s.Number() < shards
 }
 
 func (s Shard) String() string {

@@ -11,16 +11,17 @@ type fileSystem struct {
 	device  uint64
 }
 
-// Add adds the disks that work of a datanode. The machine is its Heartbeat.boot_id.
+// Add adds a datanode's disks, except for failed ones. The machine is its Heartbeat.boot_id.
 func (s *Space) Add(machine string, disks []*Disk) {
 	for _, d := range disks {
 		fs := fileSystem{machine, d.GetDevice()}
 		if d.GetFailed() || s.counted[fs] {
 			continue
 		}
-		s.Capacity, s.Remaining = s.Capacity+d.GetCapacity(), s.Remaining+d.GetRemaining()
+		s.Capacity += d.GetCapacity()
+		s.Remaining += d.GetRemaining()
 		if machine == "" || fs.device == 0 {
-			continue // unknown
+			continue // the file system is unknown, so it cannot be recognized again
 		}
 		if s.counted == nil {
 			s.counted = map[fileSystem]bool{}
@@ -29,5 +30,5 @@ func (s *Space) Add(machine string, disks []*Disk) {
 	}
 }
 
-// NoInodes is the Disk.Reason of a disk that works, but has no room for another file. All other reasons are errors.
+// NoInodes is the Disk.Reason of a disk that works, but cannot take another file. All other reasons are errors.
 const NoInodes = "no free inodes (df -i)"

@@ -34,7 +34,7 @@ func (r Release) ClearAbove(m protoreflect.Message, level uint32) (cleared proto
 		switch {
 		case r.levelOf(field) > level:
 			above = append(above, field)
-		case field.IsMap() || field.Message() == nil:
+		case field.IsMap() || field.Message() == nil: // maps and scalars are not searched
 		case field.IsList():
 			for i := range v.List().Len() {
 				if name := r.ClearAbove(v.List().Get(i).Message(), level); name != "" {

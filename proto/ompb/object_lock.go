@@ -24,7 +24,8 @@ func (v *KeyInfo) SetLocks(changes []*LockChange) {
 	v.LegalHoldOff = false
 	for _, change := range changes {
 		if change.LegalHold != nil {
-			v.LegalHold, v.LegalHoldOff = *change.LegalHold, !*change.LegalHold
+			v.LegalHold = *change.LegalHold
+			v.LegalHoldOff = !*change.LegalHold
 		} else {
 			v.Retention = change.Retention
 		}
@@ -32,7 +33,7 @@ func (v *KeyInfo) SetLocks(changes []*LockChange) {
 }
 
 // AddLockChange changes a lock of v, unless the change only repeats what the same access key has done last. Of the
-// changes before finalNs, which nobody can take back, only the last one of each lock stays.
+// changes before finalNs, which nobody can revert, only the last one of each lock stays.
 func (v *KeyInfo) AddLockChange(change *LockChange, finalNs int64) {
 	var kept []*LockChange
 	repeats := false
@@ -42,8 +43,9 @@ func (v *KeyInfo) AddLockChange(change *LockChange, finalNs int64) {
 		}
 		kept = append(kept, old)
 		if old.isOfSameLock(change) {
-			repeats = old.By.GetUser() == change.By.User && old.By.GetAccessKey() == change.By.AccessKey &&
-				old.GetLegalHold() == change.GetLegalHold() && proto.Equal(old.Retention, change.Retention)
+			sameAuthor := old.By.GetUser() == change.By.User && old.By.GetAccessKey() == change.By.AccessKey
+			sameValue := old.GetLegalHold() == change.GetLegalHold() && proto.Equal(old.Retention, change.Retention)
+			repeats = sameAuthor && sameValue // the last change of this lock decides
 		}
 	}
 	if !repeats {
@@ -72,7 +74,8 @@ func (v *KeyInfo) HasTooManyLockChanges(user, accessKey string) bool {
 			ofKey++
 		}
 	}
-	return ofKey > maxLockChangesOfKey || ofUser > maxLockChangesOfUser || len(v.LockChanges) > maxLockChanges
+	exceedsShare := ofKey > maxLockChangesOfKey || ofUser > maxLockChangesOfUser
+	return exceedsShare || len(v.LockChanges) > maxLockChanges
 }
 
 // Matches reports whether v, which may be nil, still has the changes for which the replacement was planned.
@@ -91,8 +94,8 @@ func (l *LockChange) Equal(other *LockChange) bool { return proto.Equal(l, other
 func (r *ReleasedLocks) Add(more *ReleasedLocks_Count) {
 	for _, n := range r.Counts {
 		if n.User == more.User && n.AccessKey == more.AccessKey {
-			n.Versions = n.Versions + more.Versions
-			n.Bytes = n.Bytes + more.Bytes
+			n.Versions += more.Versions
+			n.Bytes += more.Bytes
 			n.PastVersions += more.PastVersions
 			return
 		}

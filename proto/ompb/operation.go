@@ -63,5 +63,6 @@ func (x *Operation) Logged() bool {
 
 // Idempotent reports whether the request may be repeated without a client id.
 func (x *Operation) Idempotent() bool {
-	return x.GetRepeatable() || x.GetKind() == Operation_READ || x.GetKind() == Operation_LOCAL
+	kindIsRepeatable := x.GetKind() == Operation_READ || x.GetKind() == Operation_LOCAL
+	return kindIsRepeatable || x.GetRepeatable()
 }

@@ -21,10 +21,14 @@ func (r *Request) HasRetiredField() bool {
 }
 
 func hasUnknownField(m proto.Message, wanted protowire.Number) bool {
-	for rest := m.ProtoReflect().GetUnknown(); ; {
+	rest := m.ProtoReflect().GetUnknown()
+	for {
 		number, _, size := protowire.ConsumeField(rest)
-		if size < 0 || number == wanted {
-			return size > 0
+		if size < 0 { // no further field
+			return false
+		}
+		if number == wanted {
+			return true
 		}
 		rest = rest[size:]
 	}

@@ -21,11 +21,14 @@ type Suspects []*Suspect
 // Include reports whether a suspect is the author of a change.
 func (all Suspects) Include(by *Author) bool {
 	return slices.ContainsFunc(all, func(s *Suspect) bool {
-		return s.FromNs <= by.DateNs && (s.UntilNs == 0 || by.DateNs < s.UntilNs) && s.names(by)
+		beforeEnd := s.UntilNs == 0 || by.DateNs < s.UntilNs
+		inPeriod := s.FromNs <= by.DateNs && beforeEnd
+		return inPeriod && s.names(by)
 	})
 }
 
-// names prefers the access key, because the sessions of one key act under many names.
+// names reports whether an author has used the suspect's credentials. It prefers the access key to the name, because
+// the sessions of one key act under many names.
 func (s *Suspect) names(by *Author) bool {
 	switch {
 	case strings.HasPrefix(s.User, RolePrefix): // the author's name includes the path of the role

@@ -3,11 +3,21 @@ package ompb
 import "cmp"
 
 // SameVersion reports whether v and w are the same version, perhaps at different times. It is false if one is nil.
-func (v *KeyInfo) SameVersion(w *KeyInfo) bool { return v != nil && w != nil && v.Serial == w.Serial }
+func (v *KeyInfo) SameVersion(w *KeyInfo) bool {
+	if v == nil || w == nil {
+		return false
+	}
+	return v.Serial == w.Serial
+}
 
 // SameObject reports whether two versions hold the content of the same upload and the same appends, for
 // example because an undo has copied one from the other. It returns false if either is nil.
-func (v *KeyInfo) SameObject(w *KeyInfo) bool { return v != nil && w != nil && v.Origin == w.Origin }
+func (v *KeyInfo) SameObject(w *KeyInfo) bool {
+	if v == nil || w == nil {
+		return false
+	}
+	return v.Origin == w.Origin
+}
 
 // MadeCurrentBy returns the actor who has made a version the current one.
 func (v *KeyInfo) MadeCurrentBy() string { return cmp.Or(v.Writer, v.Owner) }
