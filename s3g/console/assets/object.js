@@ -140,15 +140,16 @@ async function protection(app, target) {
   const chosenRetention = () => mode.value && `${mode.value} ${until.value}`;
   const saved = { hold: hold.checked, retention: chosenRetention() }; // only what the user changes is sent
   return editor(true, [choice(hold, 'Legal hold', 'This version cannot be deleted until the hold is removed.'), field('Retention', mode, 'With governance, some users can delete the version earlier. With compliance, no user can.'), untilField], async () => {
-    if (chosenRetention() !== saved.retention) {
+    const chosen = { hold: hold.checked, retention: chosenRetention() }; // the user may edit on during the requests
+    if (chosen.retention !== saved.retention) {
       const loaded = text(retention, 'RetainUntilDate');
       const end = () => loaded.startsWith(until.value) ? loaded : new Date(until.value).toISOString();
       await app.s3.setDocument(target, 'retention', build('Retention', mode.value ? { Mode: mode.value, RetainUntilDate: end() } : {}));
-      Object.assign(saved, { retention: chosenRetention() });
+      saved.retention = chosen.retention;
     }
-    if (hold.checked !== saved.hold) {
-      await app.s3.setDocument(target, 'legal-hold', build('LegalHold', { Status: hold.checked ? 'ON' : 'OFF' }));
-      Object.assign(saved, { hold: hold.checked });
+    if (chosen.hold !== saved.hold) {
+      await app.s3.setDocument(target, 'legal-hold', build('LegalHold', { Status: chosen.hold ? 'ON' : 'OFF' }));
+      saved.hold = chosen.hold;
     }
   });
 }
