@@ -36,7 +36,7 @@ async function read(list, options, n) {
     const { folders, objects, next } = await list({ ...options, token: all.next, limit: Math.min(maxKeys, missing()) });
     all.folders.push(...folders);
     all.objects.push(...objects);
-    Object.assign(all, { next });
+    all.next = next;
   } while (all.next && missing() > 0);
   return all;
 }

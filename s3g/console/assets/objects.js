@@ -21,7 +21,7 @@ export async function objectsPage(app, page, signal) {
     view.access = await publicAccess(app.s3, bucket, prefix).catch(() => null);
   }
   [view.versioning] = await Promise.all([app.s3.versioning(bucket).catch(() => ''), fill(view, signal)]);
-  Object.assign(app, { folder: view });
+  app.folder = view;
   if (page.object) queueMicrotask(() => objectDialog(app, page));
   return [
     h('div', { class: 'head' }, crumbs(app, bucket, prefix),

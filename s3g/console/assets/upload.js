@@ -132,7 +132,7 @@ export class Uploads {
     if (!item.id) {
       const headers = { 'content-type': file.type || 'application/octet-stream' };
       const response = await s3.send('POST', { bucket, key, query: { uploads: '' }, headers, signal });
-      Object.assign(item, { id: text(parse(await response.text()), 'UploadId') });
+      item.id = text(parse(await response.text()), 'UploadId');
     }
     const step = Math.max(partSize, Math.ceil(file.size / maxParts / (1 << 20)) << 20);
     const numbers = Array.from({ length: Math.ceil(file.size / step) }, (_, i) => i + 1).filter(n => !item.parts[n]);
