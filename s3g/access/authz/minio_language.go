@@ -167,10 +167,11 @@ func (s *statement) coversAdministration(q *Question) bool {
 }
 
 // The names of condition keys begin with these to ask ConditionKeys for other values than AWS's. The name of a tag
-// keeps its case after them.
+// keeps its case after them. The keys and variables of a policy are turned into lower case,
+// so a policy cannot name these.
 const (
-	MinIOKey = "minio:" // the value that the key has on MinIO
-	RealTags = "real:"  // likewise, but from the tags that the object really has or gets
+	MinIOKey = "MinIO:" // the value that the key has on MinIO
+	RealTags = "Real:"  // likewise, but from the tags that the object really has or gets
 )
 
 const existingTag = "s3:existingobjecttag/"

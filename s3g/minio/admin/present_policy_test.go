@@ -100,3 +100,12 @@ func TestLargestPolicyCanBeStoredAgain(t *testing.T) {
 		e.must("PUT /one?policy", string(e.must("GET /one?policy", "")))
 	}
 }
+
+func TestPolicyCannotNameInternalKeys(t *testing.T) {
+	e := newEndpoint(t).fill()
+	e.must("PUT /one?policy", `{"Version":"2012-10-17","Statement":{"Effect":"Deny","Principal":"*","Action":"s3:*",`+
+		`"Resource":"arn:aws:s3:::one/${MinIO:x,'other'}"}}`)
+	e.must("POST /?Action=CreateUser&UserName=reader", "")
+	e.must("GET /?ozone-explain&user=reader&action=s3:GetObject&resource=one/b", "")
+	e.must("PUT /one/new", "content")
+}
