@@ -92,6 +92,9 @@ func tagText(s string) bool {
 		if unicode.IsLetter(c) || unicode.IsNumber(c) {
 			return false
 		}
+		if c == '\v' || c == '\f' { // white space that XML cannot hold, so the tag would be read back changed
+			return true
+		}
 		return !unicode.IsSpace(c) && !strings.ContainsRune("_.:/=+-@", c)
 	})
 }
