@@ -100,6 +100,7 @@ func (d *disk) recordCheck(err error, c Check) (again bool) {
 	d.mu.Lock()
 	d.checks = append(d.checks, err != nil)
 	d.checks = d.checks[max(0, len(d.checks)-c.Tests):]
+	recent := len(d.checks)
 	bad := 0
 	for _, failed := range d.checks {
 		if failed {
@@ -108,7 +109,7 @@ func (d *disk) recordCheck(err error, c Check) (again bool) {
 	}
 	d.mu.Unlock()
 	if bad > c.Tolerated && err != nil {
-		d.isolate(fmt.Errorf("%d of its last %d checks failed: %w", bad, len(d.checks), err), diskResponds)
+		d.isolate(fmt.Errorf("%d of its last %d checks failed: %w", bad, recent, err), diskResponds)
 		return false
 	}
 	return err != nil
