@@ -68,7 +68,9 @@ func (a *assessment) noteBacklog(s *survey, c *evaluation.Container, v evaluatio
 	}
 	add := func(kind string, bytes uint64, nodes []string) *backlog {
 		b := a.backlogOf(kind)
-		b.containers[c.Info.Id] = pending{bytes, min(bytes, arrivedBytes(c)), nodes, s.obstacleOf(kind, c, v)}
+		b.containers[c.Info.Id] = pending{
+			bytes: bytes, written: min(bytes, arrivedBytes(c)), nodes: nodes, obstacle: s.obstacleOf(kind, c, v),
+		}
 		for _, id := range nodes {
 			b.nodes[id] = true
 		}
@@ -91,6 +93,7 @@ func (a *assessment) noteBacklog(s *survey, c *evaluation.Container, v evaluatio
 	case !isOnlyMoved && isConversionDue(c, v):
 		bytes, _ := c.Size()
 		b := add(ompb.WorkConversion, bytes, nil)
+		// The encoding of a few containers that have just closed is routine, which the status does not show.
 		isOverdue := s.at.Sub(time.Unix(0, c.Info.ModifiedNs)) > s.cfg.EncodeAfter+routineDelay
 		isFresh := c.Info.Encoding == nil && !isOverdue
 		if !isFresh || len(b.containers) >= len(s.datanodes)+routineQueue {
@@ -99,6 +102,7 @@ func (a *assessment) noteBacklog(s *survey, c *evaluation.Container, v evaluatio
 	}
 }
 
+// backlogOf returns the backlog of a kind of work, and creates it if necessary. Only conversions begin as routine.
 func (a *assessment) backlogOf(kind string) *backlog {
 	if a.backlogs[kind] == nil {
 		a.backlogs[kind] = &backlog{
@@ -149,6 +153,7 @@ func lostAndLeaving(c *evaluation.Container) (lost, leaving []string) {
 	return lost, leaving
 }
 
+// obstacleOf returns what holds up a kind of work for one container, as far as the container alone shows it.
 func (s *survey) obstacleOf(kind string, c *evaluation.Container, v evaluation.Verdict) Obstacle {
 	isConversion := kind == ompb.WorkConversion
 	isConvertedSoon := c.Goal.Young && v.Waits == evaluation.ForTurn
@@ -177,7 +182,8 @@ func (a *assessment) countDone(last *assessment) {
 		b.isNotable = true
 		b.done = before.done
 		for id, p := range before.containers {
-			b.done += p.bytes - min(p.bytes, b.containers[id].bytes)
+			stillLeft := min(p.bytes, b.containers[id].bytes) // 0 if the container has left the backlog
+			b.done += p.bytes - stillLeft
 		}
 	}
 }
@@ -196,6 +202,7 @@ func (m *Manager) Backlogs(silent map[string]time.Duration) map[string]Backlog {
 		if !b.isNotable {
 			continue
 		}
+		// The mildest obstacle of all containers is reported, so the search begins with the worst.
 		sum := Backlog{Done: b.done, Nodes: b.nodes, Obstacle: NoSource}
 		for id, p := range b.containers {
 			switch {
@@ -237,7 +244,7 @@ func (r *running) byContainer(isSilent func(string) bool) (copying map[uint64]bo
 	}
 	for at, f := range r.failures {
 		if r.now().Before(f.until.Add(r.cfg.Interval)) { // the next attempt needs a round
-			failures[at.container] = max(failures[at.container], f.reason)
+			failures[at.container] = max(failures[at.container], f.reason) // any one, but the same in each status
 		}
 	}
 	return copying, failures
@@ -249,11 +256,17 @@ func (m *Manager) UntilRebuild(unreachable map[string]bool) map[string]time.Dura
 	last := m.last.Load()
 	silent := map[string]time.Duration{}
 	for id, containers := range last.needed {
+		if containers == 0 || last.dead[id] {
+			continue // there is nothing to rebuild, or the rebuild has begun
+		}
+		if id == ompb.BackupNode || m.nodes.State(id) == ompb.InMaintenance {
+			continue // its silence starts no rebuild
+		}
 		n := m.view.Status(id)
-		isQuiet := m.now().Sub(n.Seen) > m.cfg.StaleAfter/6 // one that still sends heartbeats never counts as dead
-		switch {
-		case containers == 0, last.dead[id], id == ompb.BackupNode, m.nodes.State(id) == ompb.InMaintenance:
-		case n.Health != fleet.Healthy, unreachable[id] && isQuiet:
+		// A failed probe alone is not enough: a datanode that still sends heartbeats never counts as dead.
+		missesHeartbeats := m.now().Sub(n.Seen) > m.cfg.StaleAfter/6
+		hasJustFailed := unreachable[id] && missesHeartbeats
+		if n.Health != fleet.Healthy || hasJustFailed {
 			silent[id] = m.view.UntilDead(id)
 		}
 	}

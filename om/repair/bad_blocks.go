@@ -13,10 +13,10 @@ import (
 
 // Limits on the bad blocks kept in memory. Blocks beyond the limits are dropped, and will be reported again.
 const (
-	maxBadDomains = 10_000
-	maxBadLocals  = 50_000    // of one replica
-	maxBadBlocks  = 1_000_000 // of all replicas; beyond this, only one block is kept for each further replica
-	maxBadOrdered = 1000      // in one order
+	maxBadReplicas = 10_000
+	maxBadLocals   = 50_000    // of one replica
+	maxBadBlocks   = 1_000_000 // of all replicas; beyond this, only one block is kept for each further replica
+	maxBadOrdered  = 1000      // in one order
 )
 
 // damage holds the replicas in which readers and datanodes have found damaged or missing blocks, until
@@ -55,12 +55,12 @@ func (d *damage) failedWrites() map[uint64]bool {
 	return setOf(slices.Collect(maps.Keys(d.failed)))
 }
 
-// keepFailedWrites keeps the failed writes that are newer than the assessment or whose containers are still doubtful,
-// and forgets the rest.
+// keepFailedWrites keeps the failed writes that are newer than the assessment or whose containers are still
+// unconfirmed, and forgets the rest.
 func (d *damage) keepFailedWrites(a *assessment) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	maps.DeleteFunc(d.failed, func(id uint64, at time.Time) bool { return at.Before(a.made) && !a.doubtful[id] })
+	maps.DeleteFunc(d.failed, func(id uint64, at time.Time) bool { return at.Before(a.made) && !a.unconfirmed[id] })
 }
 
 // containers returns the containers that have a pending check.
@@ -78,20 +78,23 @@ func (d *damage) pending() map[uint64]*planner.Check {
 }
 
 // note records damaged blocks of a replica, up to the limits.
-func (d *damage) note(p replicaKey, locals []uint64) {
+func (d *damage) note(key replicaKey, locals []uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if len(locals) == 0 || (d.blocks[p] == nil && len(d.blocks) >= maxBadDomains) {
+	tooManyReplicas := d.blocks[key] == nil && len(d.blocks) >= maxBadReplicas
+	if len(locals) == 0 || tooManyReplicas {
 		return
 	}
-	if d.blocks[p] == nil {
-		d.blocks[p] = map[uint64]bool{}
+	if d.blocks[key] == nil {
+		d.blocks[key] = map[uint64]bool{}
 	}
-	for _, l := range locals {
-		known := len(d.blocks[p])
-		if fits := known == 0 || (known < maxBadLocals && d.count < maxBadBlocks); fits && !d.blocks[p][l] {
+	for _, local := range locals {
+		known := len(d.blocks[key])
+		isWithinLimits := known < maxBadLocals && d.count < maxBadBlocks
+		fits := known == 0 || isWithinLimits // the first block is always kept, so that the replica counts as damaged
+		if fits && !d.blocks[key][local] {
 			d.count++
-			d.blocks[p][l] = true
+			d.blocks[key][local] = true
 		}
 	}
 }
@@ -101,40 +104,47 @@ func (d *damage) noted() map[replicaKey][]uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	out := make(map[replicaKey][]uint64, len(d.blocks))
-	for p, locals := range d.blocks {
-		out[p] = slices.Sorted(maps.Keys(locals))
+	for key, locals := range d.blocks {
+		out[key] = slices.Sorted(maps.Keys(locals))
 	}
 	return out
 }
 
 // take removes the given blocks from a replica's damaged blocks. Blocks that were reported in the meantime remain.
-func (d *damage) take(p replicaKey, locals []uint64) {
+func (d *damage) take(key replicaKey, locals []uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, l := range locals {
-		if d.blocks[p][l] {
+	for _, local := range locals {
+		if d.blocks[key][local] {
 			d.count--
-			delete(d.blocks[p], l)
+			delete(d.blocks[key], local)
 		}
 	}
-	if len(d.blocks[p]) == 0 {
-		delete(d.blocks, p)
+	if len(d.blocks[key]) == 0 {
+		delete(d.blocks, key)
 	}
 }
 
 // forget removes all damaged blocks of a replica.
-func (d *damage) forget(p replicaKey) {
+func (d *damage) forget(key replicaKey) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.count -= len(d.blocks[p])
-	delete(d.blocks, p)
+	d.count -= len(d.blocks[key])
+	delete(d.blocks, key)
 }
+
+// The values for the parameter urgent of begin.
+const (
+	routineCheck = false
+	urgentCheck  = true
+)
 
 // begin starts a check of each container. The check is urgent if a replica is known to be incomplete.
 func (d *damage) begin(containers []uint64, urgent bool, backup *commonpb.Node) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, id := range containers {
+		// A pending check starts over, but keeps its urgency and its backup.
 		was := cmp.Or(d.checks[id], &planner.Check{})
 		d.checks[id] = &planner.Check{
 			Ordered: map[string]bool{}, Urgent: urgent || was.Urgent, Backup: cmp.Or(backup, was.Backup),

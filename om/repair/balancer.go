@@ -60,6 +60,7 @@ func (b *balancer) status() *ompb.Balancer {
 	}
 }
 
+// stop stops the balancer. One that has stopped already keeps its first reason. b may be nil.
 func (b *balancer) stop(why string) {
 	if b != nil {
 		b.mu.Lock()
@@ -75,6 +76,7 @@ func (b *balancer) endPause() {
 	b.pause = time.Time{}
 }
 
+// arrived counts a finished move. b may be nil.
 func (b *balancer) arrived(bytes uint64) {
 	if b != nil {
 		b.mu.Lock()
@@ -109,7 +111,7 @@ func (b *balancer) proceed(o planner.Outcome, next time.Time, log zerolog.Logger
 		return
 	case o.Balanced:
 		b.stopped = "balanced"
-	case o.Idle && b.budget == b.maxBytes:
+	case o.Idle && b.budget == b.maxBytes: // a whole iteration has moved nothing
 		b.stopped = "nothing more can be moved"
 	case o.Idle:
 		b.iteration++

@@ -4,7 +4,7 @@
 // Invariant: assessing a clean container again would yield its cached share of the counts and no work. Every input of
 // describe must therefore be covered in one of four ways. sameConditions compares the inputs that all containers have
 // in common. survey.changes lists the containers whose own inputs have changed. expiry accounts for the passing of
-// time. Any other input sets survey.unsteady, which keeps the container dirty. No order or deletion is ever
+// time. Any other input sets survey.uncacheable, which keeps the container dirty. No order or deletion is ever
 // based on a cached result.
 
 package repair
@@ -45,23 +45,23 @@ type cachedResult struct {
 func (s *survey) assessChanged(withOffers bool) (*assessment, error) {
 	s.assessing.Lock()
 	defer s.assessing.Unlock()
-	l := s.resultCache
+	cache := s.resultCache
 	s.resultCache = nil // after an error, the next round assesses everything
-	changed, index, err := s.changes(l, s.view.TakeTouched())
+	changed, index, err := s.changes(cache, s.view.TakeTouched())
 	if err != nil {
 		return nil, err
 	}
 	a := s.newAssessment()
-	// Scanning all rows is faster than looking up most of them.
-	if changed == nil || withOffers || !s.sameConditions(l) || len(changed) > 1000+len(l.clean) {
-		l = &resultCache{clean: map[uint64]cachedResult{}, sum: newTally(s), dirty: map[uint64]bool{},
+	if withOffers || !s.canReuse(cache, changed) { // the balancer moves clean containers, so it needs all of them
+		cache = &resultCache{clean: map[uint64]cachedResult{}, sum: newTally(s), dirty: map[uint64]bool{},
 			exposures: map[ompb.Scheme]int{}}
-		changed, err = setOf(s.view.Held()), s.loadContainers(s.assessor(a, l, withOffers))
+		changed = setOf(s.view.Held())
+		err = s.loadContainers(s.assessor(a, cache, withOffers))
 	} else {
-		a.unread = l.invalidate(s, changed)
-		l.dirty = map[uint64]bool{}
-		a.merge(l.sum)
-		add := s.assessor(a, l, false)
+		a.unread = cache.invalidate(s, changed)
+		cache.dirty = map[uint64]bool{}
+		a.merge(cache.sum)
+		add := s.assessor(a, cache, false)
 		for _, id := range slices.Sorted(maps.Keys(changed)) {
 			err = cmp.Or(err, s.loadContainer(id, add))
 		}
@@ -70,30 +70,50 @@ func (s *survey) assessChanged(withOffers bool) (*assessment, error) {
 		return nil, err
 	}
 	for id := range changed {
-		if l.clean[id].share == nil && !l.dirty[id] && s.view.IsHeld(id) {
-			l.dirty[id] = true
+		hasRow := cache.clean[id].share != nil || cache.dirty[id] // each assessed container is either clean or dirty
+		if !hasRow && s.view.IsHeld(id) {
+			cache.dirty[id] = true
 			a.noteWithoutRow(s, id)
 		}
 	}
 	s.addForecast(a)
-	l.last, l.index, s.resultCache = s, index, l
+	cache.last = s
+	cache.index = index
+	s.resultCache = cache
 	return a, nil
 }
 
-// changes returns the containers that were dirty or whose inputs have changed, or nil if they are unknown. The result
-// covers the log up to the returned index. l.last.load includes the orders that the previous round gave.
-func (s *survey) changes(l *resultCache, touched map[uint64]bool) (ids map[uint64]bool, index uint64, err error) {
-	ids = touched
-	if l == nil {
-		ids = nil
-		l = &resultCache{}
+// canReuse reports whether the cached results are still valid and worth using. changed is nil if the changes since the
+// last round are unknown.
+func (s *survey) canReuse(cache *resultCache, changed map[uint64]bool) bool {
+	if changed == nil || !s.sameConditions(cache) {
+		return false
 	}
-	rows, index, err := s.catalog.changedContainers(l.index)
+	// Scanning all rows is faster than looking up most of them.
+	const cheapLookups = 1000
+	return len(changed) <= cheapLookups+len(cache.clean)
+}
+
+// changes returns the containers that were dirty or whose inputs have changed, or nil if they are unknown. The result
+// covers the log up to the returned index. touched has the containers with new reports; nil: unknown.
+func (s *survey) changes(cache *resultCache, touched map[uint64]bool) (ids map[uint64]bool, index uint64, err error) {
+	ids = touched
+	if cache == nil { // there is no earlier round to compare with, but the caller needs the index
+		ids = nil
+		cache = &resultCache{}
+	}
+	rows, index, err := s.catalog.changedContainers(cache.index)
 	if ids == nil || rows == nil {
 		return nil, index, err
 	}
-	for _, more := range []map[uint64]bool{rows, l.dirty, l.last.load.Busy, s.load.Busy, s.damage.containers(),
-		s.damage.failedWrites()} {
+	for _, more := range []map[uint64]bool{
+		rows,
+		cache.dirty,
+		cache.last.load.Busy, // includes the orders that the previous round gave
+		s.load.Busy,
+		s.damage.containers(),
+		s.damage.failedWrites(),
+	} {
 		maps.Copy(ids, more)
 	}
 	return ids, index, err
@@ -109,66 +129,96 @@ func setOf(ids []uint64) map[uint64]bool {
 
 // sameConditions reports whether the inputs common to all containers are unchanged since the last round. Free space is
 // ignored, because it affects only actions, and clean containers have none.
-func (s *survey) sameConditions(l *resultCache) bool {
-	for scheme, exposure := range l.exposures {
+func (s *survey) sameConditions(cache *resultCache) bool {
+	for scheme, exposure := range cache.exposures {
 		if s.cluster.LeastExposure(scheme) != exposure {
 			return false
 		}
 	}
-	o := l.last
-	return s.at.UnixNano() >= o.at.UnixNano() && s.ready == o.ready && s.sameGoals(o) &&
-		maps.EqualFunc(s.datanodes, o.datanodes, func(a, b evaluation.Node) bool { a.Free = b.Free; return a == b })
+	last := cache.last
+	clockWentBack := s.at.UnixNano() < last.at.UnixNano()
+	if clockWentBack || s.ready != last.ready {
+		return false
+	}
+	sameButForSpace := func(a, b evaluation.Node) bool {
+		a.Free = b.Free
+		return a == b
+	}
+	return s.sameGoals(last) && maps.EqualFunc(s.datanodes, last.datanodes, sameButForSpace)
 }
 
 // sameGoals reports whether two surveys want the same redundancy on the same datanodes.
 func (s *survey) sameGoals(o *survey) bool {
 	sameState := func(a, b evaluation.Node) bool { return a.State == b.State }
-	return s.auto == o.auto && s.replicated == o.replicated && s.mixed == o.mixed && s.sameWishes(o) &&
-		maps.EqualFunc(s.datanodes, o.datanodes, sameState)
+	if s.auto != o.auto || s.replicated != o.replicated {
+		return false
+	}
+	return s.sameWishes(o) && maps.EqualFunc(s.datanodes, o.datanodes, sameState)
 }
 
+// sameWishes reports whether the buckets want the same schemes in two surveys.
 func (s *survey) sameWishes(o *survey) bool {
+	if s.mixed != o.mixed {
+		return false
+	}
 	if s.mixed {
 		return maps.Equal(s.choices, o.choices)
 	}
-	return (len(s.choices) == 0) == (len(o.choices) == 0) && s.common.scheme == o.common.scheme &&
-		s.common.raises() == o.common.raises()
+	// While all buckets want the same, it matters only whether there are any.
+	hasBuckets := len(s.choices) > 0
+	hadBuckets := len(o.choices) > 0
+	return hasBuckets == hadBuckets && s.common.hasSameEffect(o.common)
 }
 
 // invalidate adds the containers whose cached results have expired to changed, and drops the cached results of all
 // containers in changed. It returns the containers that are still clean but whose buckets have to be looked up.
-func (l *resultCache) invalidate(s *survey, changed map[uint64]bool) (unread []uint64) {
+func (cache *resultCache) invalidate(s *survey, changed map[uint64]bool) (unread []uint64) {
 	now := s.at.UnixNano()
-	for id, r := range l.clean {
+	for id, r := range cache.clean {
 		if r.until <= now {
 			changed[id] = true
-		} else if s.mixed && r.follows && !changed[id] && s.wishes.expired(id, s.at) {
+		}
+		dependsOnBuckets := s.mixed && r.follows
+		if !dependsOnBuckets || changed[id] {
+			continue
+		}
+		if s.wishes.expired(id, s.at) {
 			unread = append(unread, id)
 		}
 	}
 	for id := range changed {
-		if r, ok := l.clean[id]; ok {
-			l.sum.count(r.share, -1)
-			delete(l.clean, id)
+		if r, ok := cache.clean[id]; ok {
+			cache.sum.count(r.share, -1)
+			delete(cache.clean, id)
 		}
 	}
 	return unread
 }
 
 // note records a container that was just assessed as either clean or dirty.
-func (l *resultCache) note(s *survey, c *evaluation.Container, v evaluation.Verdict, sh *share) {
+func (cache *resultCache) note(s *survey, c *evaluation.Container, v evaluation.Verdict, sh *share) {
 	id := c.Info.Id
-	if v.Health != evaluation.Healthy || v.Suspect || len(v.Actions) > 0 || v.Waits != "" || c.Checking || c.Lacks ||
-		c.Goal.Converting || s.unsteady {
-		l.dirty[id] = true
+	if s.uncacheable || !needsNothing(c, v) {
+		cache.dirty[id] = true
 		return
 	}
 	need, wanted := neededAndWanted(c)
-	l.clean[id] = cachedResult{s.expiry(c.Info), sh, agreed(c), need, wanted}
-	l.sum.count(sh, 1)
+	cache.clean[id] = cachedResult{until: s.expiry(c.Info), share: sh, agreed: agreed(c), need: need, wanted: wanted}
+	cache.sum.count(sh, 1)
 	if c.Info.Encoding != nil {
-		l.exposures[c.Scheme()] = c.LeastExposure
+		cache.exposures[c.Scheme()] = c.LeastExposure
 	}
+}
+
+// needsNothing reports whether a container is healthy, and no work for it is due or running.
+func needsNothing(c *evaluation.Container, v evaluation.Verdict) bool {
+	looksHealthy := v.Health == evaluation.Healthy && !v.Suspect
+	if !looksHealthy || c.Lacks {
+		return false
+	}
+	hasDueWork := len(v.Actions) > 0 || v.Waits != ""
+	hasRunningWork := c.Checking || c.Goal.Converting
+	return !hasDueWork && !hasRunningWork
 }
 
 // expiry returns when a healthy container's cached result expires: at its next check, at its fence, or within

@@ -85,7 +85,7 @@ func (a *assessment) summary() string {
 		return m
 	}
 	return fmt.Sprintln(positive(a.members), positive(a.needed), a.unhealthy, a.unknown, a.suspect, a.surplus, a.waiting,
-		a.doubtful, a.late, a.due, a.fence, a.over, slices.Sorted(slices.Values(a.unread)), work)
+		a.unconfirmed, a.late, a.due, a.fence, a.over, slices.Sorted(slices.Values(a.unread)), work)
 }
 
 // TestRoundsAgreeWithFullAssessments leaves time between random changes, so that they meet clean containers.

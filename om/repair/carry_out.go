@@ -38,6 +38,7 @@ func (s *survey) carryOut(ctx context.Context, p *plan, bal *balancer) error {
 			failed[step.Container] = true
 		}
 	}
+	// A check stays pending until each replica or shard has really got its order.
 	for _, c := range p.Checks {
 		for _, step := range c.Steps {
 			c.Check.Ordered[step.Node] = s.running.has(replicaOf(step))
@@ -73,7 +74,7 @@ func (m *Manager) do(ctx context.Context, now time.Time, s *planner.Step) error 
 	case evaluation.Copy, evaluation.Repair, evaluation.Rebuild:
 		return m.reconcile(ctx, now, s)
 	case evaluation.Close:
-		if s.Node == "" {
+		if s.Node == "" { // the whole container, not one replica
 			return m.closeContainer(ctx, s.Container)
 		}
 		return m.running.order(ctx, now, s, &dnpb.Order{What: &dnpb.Order_CloseContainer{
@@ -85,7 +86,7 @@ func (m *Manager) do(ctx context.Context, now time.Time, s *planner.Step) error 
 	case evaluation.Switch:
 		return m.switchOver(ctx, s)
 	}
-	return m.remove(ctx, now, s)
+	return m.remove(ctx, now, s) // Delete or Discard
 }
 
 // remove orders a node to delete a replica or a shard.
@@ -120,7 +121,8 @@ func (m *Manager) reconcile(ctx context.Context, now time.Time, s *planner.Step)
 // verifies reports whether the datanode is to read the blocks that it has. A fetch from the backup does, because lost
 // blocks may be present but damaged.
 func verifies(s *planner.Step) bool {
-	return s.Locals != nil || (s.Check != nil && s.Check.Backup != nil)
+	fetchesFromBackup := s.Check != nil && s.Check.Backup != nil
+	return s.Locals != nil || fetchesFromBackup
 }
 
 // arrivals turns finished copies and rebuilds into members of their containers. Replicas and shards that were written
@@ -130,13 +132,14 @@ func (m *Manager) arrivals(ctx context.Context) error {
 	for _, p := range inOrder(copied) {
 		t := copied[p]
 		report, known := m.view.Report(p.node, p.container, heldBy(&t.Step).id)
-		fetched := t.Replaces == ompb.BackupNode
-		if report == nil && known && fetched { // the backup has nothing to give, so the restore must not wait for it
+		nodeHasNothing := report == nil && known
+		if nodeHasNothing && t.Replaces == ompb.BackupNode {
+			// The backup has nothing to give, so the restore must not wait for it.
 			if err := m.join(ctx, t); err != nil {
 				return err
 			}
 		}
-		if report == nil && known && (t.Converts || t.Kind == evaluation.Rebuild || t.lacks || fetched) {
+		if nodeHasNothing && t.mayWriteNothing() {
 			m.running.cameToNothing(p, t) // no block was left, and datanodes remove empty logs
 			continue
 		}
@@ -156,7 +159,15 @@ func (m *Manager) arrivals(ctx context.Context) error {
 	return nil
 }
 
-// join makes the node of a finished task a member. A shard does not join if the container has changed meanwhile.
+// mayWriteNothing reports whether the task can finish without having found a block to write.
+func (t *task) mayWriteNothing() bool {
+	recodes := t.Converts || t.Kind == evaluation.Rebuild
+	sourcesMayBeEmpty := t.lacks || t.Replaces == ompb.BackupNode
+	return recodes || sourcesMayBeEmpty
+}
+
+// join records the new replica or shard of a finished task in the container's row. A shard does not join if the
+// container has changed meanwhile.
 func (m *Manager) join(ctx context.Context, t *task) error {
 	if t.Kind == evaluation.Copy {
 		remove := slices.DeleteFunc([]string{t.Replaces}, func(id string) bool { return id == "" })
@@ -164,9 +175,12 @@ func (m *Manager) join(ctx context.Context, t *task) error {
 	}
 	var info *ompb.ContainerInfo
 	err := m.loadContainer(t.Container, func(c *ompb.ContainerInfo, _ func() bool) { info = c })
-	if err != nil || info.Stripes() != ompb.SchemeOf(t.Encoding) || info.Nodes[t.Shard] != t.Replaces ||
-		slices.Contains(info.Nodes, t.Node) {
+	if err != nil {
 		return err
+	}
+	isUnchanged := info.Stripes() == ompb.SchemeOf(t.Encoding) && info.Nodes[t.Shard] == t.Replaces
+	if !isUnchanged || slices.Contains(info.Nodes, t.Node) {
+		return nil
 	}
 	nodes := slices.Clone(info.Nodes)
 	nodes[t.Shard] = t.Node
@@ -181,8 +195,9 @@ func (m *Manager) switchOver(ctx context.Context, s *planner.Step) error {
 		return err
 	}
 	failpoint.Hit("om/after-switch")
-	m.missing.note(s.Container, nil, nil)
-	m.damage.begin([]uint64{s.Container}, false, nil) // blocks may have been deleted since the new members were written
+	m.missing.forget(s.Container)
+	// Blocks may have been deleted since the new replicas or shards were written.
+	m.damage.begin([]uint64{s.Container}, routineCheck, nil)
 	m.RunSoon()
 	return nil
 }
@@ -215,7 +230,7 @@ func (m *Manager) setReplicas(ctx context.Context, container uint64, add, remove
 	if err != nil && !errors.Is(err, ozerr.InvalidRequest) {
 		return err
 	}
-	if err != nil {
+	if err != nil { // the state machine has refused the change, so the next round plans anew
 		m.log.Warn().Err(err).Uint64("container", container).Msg("could not change the replica set")
 		return nil
 	}

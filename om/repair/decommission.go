@@ -14,27 +14,28 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// holdsBack reports whether a container keeps a member from going into maintenance, because the
+// holdsBack reports whether a container keeps one of its nodes from going into maintenance, because the
 // other replicas or shards would not suffice.
 func (m *Manager) holdsBack(c evaluation.Container, v evaluation.Verdict, node string) bool {
 	if v.Health == evaluation.Empty {
 		return false
 	}
 	if c.Info.State < dnpb.ContainerState_CLOSED {
-		return true
+		return true // only closed containers can be copied
 	}
+	isOtherWorkingNode := func(n evaluation.Node) bool { return n.ID != node && n.Works() }
 	others := 0
 	if c.Info.Encoding != nil {
 		for _, sh := range c.Shards {
-			if sh.Node.ID != node && sh.Node.State == ompb.InService && sh.Sound() {
+			if isOtherWorkingNode(sh.Node) && sh.Sound() {
 				others++
 			}
 		}
 		return others < c.ShardsElsewhere()
 	}
-	for _, x := range c.Replicas {
-		if x.Member && x.Node.ID != node && x.Node.State == ompb.InService && x.Node.Health == fleet.Healthy &&
-			x.Report.GetState() == dnpb.ContainerState_CLOSED {
+	for _, r := range c.Replicas {
+		isClosedMember := r.Member && r.Report.GetState() == dnpb.ContainerState_CLOSED
+		if isOtherWorkingNode(r.Node) && isClosedMember {
 			others++
 		}
 	}
@@ -46,20 +47,21 @@ func (m *Manager) holdsBack(c evaluation.Container, v evaluation.Verdict, node s
 func (m *Manager) moveStates(ctx context.Context, s *survey, a *assessment) error {
 	var errs []error
 	for _, n := range m.nodes.All() {
-		id, next := n.Node.Id, ompb.NodeState("")
-		expired := n.UntilNs > 0 && s.earliest.UnixNano() >= n.UntilNs
+		id := n.Node.Id
+		var next ompb.NodeState
+		expired := n.UntilNs > 0 && s.earliest.UnixNano() >= n.UntilNs // the time for the maintenance is over
 		if s.datanodes[id].State != n.State() {
 			continue // its state changed during this round; the next one handles it
 		}
 		switch n.State() {
 		case ompb.Decommissioning:
-			if a.members[id] == 0 {
+			if a.members[id] == 0 { // no container is left on the node
 				next = ompb.Decommissioned
 			}
 		case ompb.EnteringMaintenance:
 			if expired {
 				next = ompb.InService
-			} else if a.waiting[id] == 0 {
+			} else if a.waiting[id] == 0 { // all its containers have enough copies elsewhere
 				next = ompb.InMaintenance
 			}
 		case ompb.InMaintenance:
@@ -93,9 +95,11 @@ func (m *Manager) AdvanceNode(ctx context.Context, n *ompb.NodeInfo, next ompb.N
 	})
 }
 
+// forgettable reports whether a datanode is dead, has no containers, and has been silent for Config.ForgetAfter.
 func (m *Manager) forgettable(n *ompb.NodeInfo, s *survey, a *assessment) bool {
 	id := n.Node.Id
-	if s.datanodes[id].Health != fleet.Dead || a.members[id] > 0 || s.datanodes[id].State == ompb.InMaintenance {
+	isLost := s.datanodes[id].Health == fleet.Dead && s.datanodes[id].State != ompb.InMaintenance
+	if !isLost || a.members[id] > 0 {
 		return false
 	}
 	return s.silence(id) >= m.cfg.ForgetAfter
@@ -103,9 +107,9 @@ func (m *Manager) forgettable(n *ompb.NodeInfo, s *survey, a *assessment) bool {
 
 // silence returns for how long this om has heard nothing from a datanode.
 func (s *survey) silence(id string) time.Duration {
-	seen := s.used[id].Seen
+	seen := s.statuses[id].Seen
 	if seen.IsZero() {
-		seen = s.view.Listening()
+		seen = s.view.Listening() // no heartbeat since this om started
 	}
 	return s.view.Now().Sub(seen)
 }

@@ -6,10 +6,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
 	"github.com/mini-ozone/mini-ozone/om/repair/planner"
-	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // maxErased limits the retired replicas and shards whose removal one round orders.
@@ -31,11 +29,11 @@ func (s *survey) eraseRetired(ctx context.Context, containers []uint64) error {
 	if s.stopped.Load() {
 		return nil
 	}
-	var results []error
+	var results []error // one for each order, nil after a success
 	erase := func(container uint64, action evaluation.Action) {
 		n := s.datanode(action.Node)
-		works := n.Health == fleet.Healthy && n.State == ompb.InService
-		if works && !s.load.IsTaken(container, n.ID) && len(results) < maxErased {
+		takesOrder := n.Works() && !s.load.IsTaken(container, n.ID)
+		if takesOrder && len(results) < maxErased {
 			results = append(results, s.remove(ctx, s.at, &planner.Step{Action: action, Container: container}))
 		}
 	}

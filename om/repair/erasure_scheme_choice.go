@@ -3,7 +3,6 @@ package repair
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
@@ -32,7 +31,8 @@ func (s *survey) permanentDatanodes() (list []fleet.Candidate) {
 	for _, registered := range s.nodes.All() {
 		n := s.datanode(registered.Node.Id)
 		isUnneeded := !last.made.IsZero() && last.needed[n.ID] == 0
-		isReplaced := n.Health == fleet.Dead && isUnneeded && !down[n.Domain]
+		hasDiedAlone := n.Health == fleet.Dead && !down[n.Domain]
+		isReplaced := hasDiedAlone && isUnneeded
 		leaves := n.State == ompb.Decommissioning || n.State == ompb.Decommissioned
 		if !leaves && !isReplaced {
 			list = append(list, fleet.Candidate{ID: n.ID, Domain: n.Domain})
@@ -52,6 +52,7 @@ func (s *survey) uploadPolicy() fleet.Policy {
 	}
 }
 
+// surveySchemes finds out which schemes the permanent datanodes allow, and whether all buckets want the same one.
 func (s *survey) surveySchemes(permanent []fleet.Candidate) {
 	s.fallback, _ = ompb.SchemeName(cmp.Or(s.cfg.Scheme, ompb.SchemeNone)) // validated when om starts
 	s.replicated = fleet.ReplicaTolerance(fleet.Domains(permanent))
@@ -59,10 +60,10 @@ func (s *survey) surveySchemes(permanent []fleet.Candidate) {
 	s.choices = s.wishes.choices()
 	s.resolved = map[choice]wish{}
 	for _, c := range s.choices {
-		s.common = s.resolve(c)
+		s.common = s.resolve(c) // fills s.resolved; any wish will do, since common is used only if all are alike
 	}
 	for _, w := range s.resolved {
-		s.mixed = s.mixed || w.scheme != s.common.scheme || w.raises() != s.common.raises()
+		s.mixed = s.mixed || !w.hasSameEffect(s.common)
 	}
 }
 
@@ -84,6 +85,7 @@ func (s *survey) machinesDown() map[fleet.FailureDomain]bool {
 	return down
 }
 
+// resolve returns the concrete scheme for the settings of a bucket, and caches the result in s.resolved.
 func (s *survey) resolve(c choice) wish {
 	w, known := s.resolved[c]
 	if !known {
@@ -96,17 +98,21 @@ func (s *survey) resolve(c choice) wish {
 // goal returns how a container should be stored.
 func (s *survey) goal(c *evaluation.Container) evaluation.Goal {
 	g := evaluation.Goal{
-		Scheme: c.Scheme(), Unreported: !s.ready, Converting: s.load.Converts(c.Info.Id),
-		Young: s.earliest.Sub(time.Unix(0, c.Info.ModifiedNs)) < s.cfg.EncodeAfter && !c.Info.InBackup(),
+		Scheme:     c.Scheme(),
+		Unreported: !s.ready,
+		Converting: s.load.Converts(c.Info.Id),
+		Young:      s.unchangedFor(c.Info) < s.cfg.EncodeAfter && !c.Info.InBackup(),
 	}
 	var list []wish
 	list, g.Unknown = s.wishesOf(c.Info)
 	if len(list) > 0 { // otherwise none of the container's blocks belongs to a known bucket
-		if w := slices.MaxFunc(list, compareWishes); c.Factor > 1 || w.raises() {
+		w := slices.MaxFunc(list, compareWishes) // the safest scheme that one of its buckets wants
+		// A single replica may be what its writer has asked for, so only an explicit choice changes that.
+		if c.Factor > 1 || w.raises() {
 			scheme, dependsOnSpace := s.cluster.Worthwhile(c, w.scheme, s.cfg.EncodeMinSize)
 			g.Scheme = scheme
 			g.Raise = w.raises()
-			s.unsteady = s.unsteady || dependsOnSpace
+			s.uncacheable = s.uncacheable || dependsOnSpace
 		}
 	}
 	if g.Scheme != c.Scheme() {
@@ -118,11 +124,11 @@ func (s *survey) goal(c *evaluation.Container) evaluation.Goal {
 // wishesOf returns the wishes that apply to a container. unknown is true if its buckets have not been looked up yet.
 func (s *survey) wishesOf(info *ompb.ContainerInfo) (list []wish, unknown bool) {
 	switch {
-	case info.FixedScheme:
+	case info.FixedScheme: // of a storage class, whatever the buckets want
 		return []wish{s.resolve(choice{info.Replication, info.Scheme})}, false
 	case len(s.choices) == 0:
 		return nil, false
-	case !s.mixed:
+	case !s.mixed: // all buckets want the same
 		return []wish{s.common}, false
 	}
 	buckets := s.wishes.bucketsOf(info.Id)

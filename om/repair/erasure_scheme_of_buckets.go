@@ -25,7 +25,7 @@ type wish struct {
 // resolve returns the wish of a choice. fallback is the default of the cluster, which does not apply to single
 // replicas.
 func (c choice) resolve(fallback string, auto ompb.Scheme) wish {
-	w := wish{tolerance: 2, chosen: c.scheme != ""}
+	w := wish{tolerance: 2, chosen: c.scheme != ""} // three replicas survive two losses
 	if c.replication == ompb.ReplicationOne {
 		w.tolerance = 0
 	}
@@ -52,6 +52,11 @@ func compareWishes(a, b wish) int {
 // raises reports whether the wish applies to containers with one replica. Without an explicit choice such containers
 // stay as they are, because their writer may have asked for one replica in a bucket with three.
 func (w wish) raises() bool { return w.chosen && w.tolerance > 0 }
+
+// hasSameEffect reports whether two wishes give every container the same goal.
+func (w wish) hasSameEffect(other wish) bool {
+	return w.scheme == other.scheme && w.raises() == other.raises()
+}
 
 // These constants limit the time spent on looking up which buckets have blocks in a container.
 const (
@@ -109,7 +114,7 @@ func (w *wishes) expired(container uint64, now time.Time) bool {
 // readBucketsOf looks up the buckets of as many containers as one round allows, most overdue first, and caches each
 // result for at least the duration kept. It returns the containers whose buckets were unknown or have changed.
 func (w *wishes) readBucketsOf(from catalog, containers []uint64, now time.Time,
-	kept time.Duration) (news []uint64, err error) {
+	kept time.Duration) (changed []uint64, err error) {
 	slices.SortFunc(containers, func(a, b uint64) int {
 		return cmp.Or(w.bucketsOf(a).expires.Compare(w.bucketsOf(b).expires), cmp.Compare(a, b))
 	})
@@ -117,17 +122,19 @@ func (w *wishes) readBucketsOf(from catalog, containers []uint64, now time.Time,
 	for _, id := range containers {
 		buckets, rows, err := from.bucketsOf(id)
 		if err != nil {
-			return news, err
+			return changed, err
 		}
 		if old := w.bucketsOf(id); old.expires.IsZero() || !slices.Equal(old.ids, buckets) {
-			news = append(news, id)
+			changed = append(changed, id)
 		}
+		validFor := max(kept, time.Duration(rows)*keptPerReference) // an expensive lookup is repeated less often
 		w.mu.Lock()
-		w.containers[id] = containerBuckets{buckets, now.Add(max(kept, time.Duration(rows)*keptPerReference))}
+		w.containers[id] = containerBuckets{ids: buckets, expires: now.Add(validFor)}
 		w.mu.Unlock()
-		if left -= max(rows, 100); left <= 0 { // finding the first row costs as much as reading many
+		left -= max(rows, 100) // finding the first row costs as much as reading many
+		if left <= 0 {
 			break
 		}
 	}
-	return news, nil
+	return changed, nil
 }

@@ -17,8 +17,15 @@ const maxFenced = 1000
 // fenceDue reports whether a container has been closed for Config.FenceAfter. Preserved containers
 // are never fenced, so their unknown blocks are kept.
 func (s *survey) fenceDue(info *ompb.ContainerInfo) bool {
-	return !info.Fenced && !info.Preserved && info.State >= dnpb.ContainerState_CLOSED &&
-		s.earliest.Sub(time.Unix(0, info.ModifiedNs)) >= s.cfg.FenceAfter
+	if info.Fenced || info.Preserved {
+		return false
+	}
+	return info.State >= dnpb.ContainerState_CLOSED && s.unchangedFor(info) >= s.cfg.FenceAfter
+}
+
+// unchangedFor returns the time that has certainly passed since a container was last modified, as by its closing.
+func (s *survey) unchangedFor(info *ompb.ContainerInfo) time.Duration {
+	return s.earliest.Sub(time.Unix(0, info.ModifiedNs))
 }
 
 // earlyFence is how long a container that needs its fence waits for a dead member, which may only be rebooting.
@@ -28,10 +35,13 @@ const earlyFence = 15 * time.Minute
 // onlyKeepsTheDead reports whether an empty container should be fenced early, so that a dead member can leave it. The
 // living members have no blocks, so the fence refuses only commits that nobody could read.
 func (s *survey) onlyKeepsTheDead(info *ompb.ContainerInfo, v evaluation.Verdict) bool {
-	if v.Health != evaluation.Empty || info.Fenced || info.Preserved || !s.ready {
+	isKnownEmpty := v.Health == evaluation.Empty && s.ready
+	awaitsFence := !info.Fenced && !info.Preserved
+	if !isKnownEmpty || !awaitsFence {
 		return false
 	}
-	hasDead, wait := false, s.cfg.Settle // a report of a living member may be late
+	hasDead := false
+	wait := s.cfg.Settle // a report of a living member may be late
 	for _, id := range info.Nodes {
 		n := s.datanode(id)
 		if n.Health != fleet.Dead {
@@ -39,22 +49,25 @@ func (s *survey) onlyKeepsTheDead(info *ompb.ContainerInfo, v evaluation.Verdict
 		}
 		hasDead = hasDead || n.State != ompb.InMaintenance
 		if n.State != ompb.Decommissioning {
-			wait = earlyFence
+			wait = earlyFence // the node may only be rebooting
 		}
 	}
-	return hasDead && s.earliest.Sub(time.Unix(0, info.ModifiedNs)) >= wait
+	return hasDead && s.unchangedFor(info) >= wait
 }
 
 // conversionNeedsFence reports whether a container should be fenced early, because too few datanodes can take its lost
 // shards, and only a conversion restores its redundancy. The stored objects then matter more than a running upload,
 // which fails at its commit. A member that may only be rebooting is no such reason.
 func (s *survey) conversionNeedsFence(c *evaluation.Container, v evaluation.Verdict) bool {
+	if !v.NeedsFence || !s.cluster.LacksSpare(c, v) {
+		return false
+	}
 	mayReturnSoon := func(sh evaluation.Shard) bool {
 		n := sh.Node
-		return n.Health != fleet.Healthy && n.State != ompb.Decommissioning && s.silence(n.ID) < earlyFence
+		isExpectedBack := n.Health != fleet.Healthy && n.State != ompb.Decommissioning
+		return isExpectedBack && s.silence(n.ID) < earlyFence
 	}
-	return v.NeedsFence && s.cluster.LacksSpare(c, v) && !slices.ContainsFunc(c.Shards, mayReturnSoon) &&
-		s.earliest.Sub(time.Unix(0, c.Info.ModifiedNs)) >= s.cfg.Settle
+	return !slices.ContainsFunc(c.Shards, mayReturnSoon) && s.unchangedFor(c.Info) >= s.cfg.Settle
 }
 
 // closeAndFence fences a container without waiting for its dead members to close it. They may only be cut off and still
@@ -78,7 +91,7 @@ func (m *Manager) fenceOld(ctx context.Context, containers []uint64) error {
 		return err
 	}
 	m.log.Info().Uints64("containers", containers).Msg("fenced containers")
-	m.damage.begin(containers, false, nil)
+	m.damage.begin(containers, routineCheck, nil)
 	m.RunSoon()
 	return nil
 }
@@ -88,8 +101,15 @@ const maxForgotten = 20
 
 // isOver reports whether nothing is left of a container, and no registered datanode can bring anything back.
 func (s *survey) isOver(c *evaluation.Container, v evaluation.Verdict) bool {
-	return v.Health == evaluation.Empty && c.Info.Fenced && len(v.Actions) == 0 && !s.load.Busy[c.Info.Id] && s.ready &&
-		!s.view.IsHeld(c.Info.Id) && len(s.mayHold(c.Info, s)) == 0
+	staysEmpty := v.Health == evaluation.Empty && c.Info.Fenced
+	isIdle := len(v.Actions) == 0 && !s.load.Busy[c.Info.Id]
+	if !staysEmpty || !isIdle {
+		return false
+	}
+	if !s.ready {
+		return false // a datanode that has not reported yet may hold the container
+	}
+	return !s.view.IsHeld(c.Info.Id) && len(s.mayHold(c.Info, s)) == 0
 }
 
 // forgetOver removes containers for which isOver is true from the metadata and from memory.
@@ -98,8 +118,8 @@ func (m *Manager) forgetOver(ctx context.Context, containers []uint64) error {
 		return nil
 	}
 	for _, id := range containers {
-		m.damage.checked(id, m.damage.check(id))
-		m.missing.note(id, nil, nil)
+		m.damage.checked(id, m.damage.check(id)) // drops a pending check
+		m.missing.forget(id)
 		m.wishes.forget(id)
 	}
 	over := setOf(containers)

@@ -33,12 +33,12 @@ func (m *Manager) FetchMissing(backup *commonpb.Node, sought *Sought) error {
 	if sought.blocks == nil {
 		sought.blocks = map[uint64]*missingBlocks{}
 	} else if version == sought.version && containers == sought.containers {
-		return nil
+		return nil // nothing was lost since the last call
 	}
 	missing, err := m.findMissing()
 	for id, blocks := range missing {
 		if sought.add(id, blocks) {
-			m.damage.begin([]uint64{id}, true, backup)
+			m.damage.begin([]uint64{id}, urgentCheck, backup)
 		}
 	}
 	sought.version = version

@@ -15,12 +15,12 @@ import (
 // containers. It reads the Manager's reports and memory, which the evaluation and the planner never do.
 type survey struct {
 	*Manager
-	at        time.Time
-	earliest  time.Time // a lower bound on the true time, in case the clock is ahead
-	datanodes map[string]evaluation.Node
-	used      map[string]fleet.Status
-	ready     bool // each node has reported, or is dead
-	unsteady  bool // the container being assessed stays dirty: it is doubtful, or depends on om's list or free space
+	at          time.Time
+	earliest    time.Time // a lower bound on the true time, in case the clock is ahead
+	datanodes   map[string]evaluation.Node
+	statuses    map[string]fleet.Status
+	ready       bool // each node has reported, or is dead
+	uncacheable bool // the container being assessed stays dirty: it is unconfirmed, or depends on om's list or on space
 
 	cluster *planner.Cluster
 	domains []fleet.FailureDomain // of the datanodes that can take a new replica
@@ -35,7 +35,7 @@ func (m *Manager) survey(at time.Time, states map[string]ompb.NodeState) *survey
 		at:        at,
 		earliest:  at.Add(-time.Duration(m.lag.Load())),
 		datanodes: map[string]evaluation.Node{},
-		used:      map[string]fleet.Status{},
+		statuses:  map[string]fleet.Status{},
 		ready:     true,
 		load:      m.running.load(),
 	}
@@ -54,8 +54,10 @@ func (m *Manager) survey(at time.Time, states map[string]ompb.NodeState) *survey
 			node.State = to
 		}
 		s.datanodes[node.ID] = node
-		s.used[node.ID] = st
-		s.ready = s.ready && (node.Known || node.Health == fleet.Dead)
+		s.statuses[node.ID] = st
+		if !node.Known && node.Health != fleet.Dead {
+			s.ready = false // its full report is still to come
+		}
 		facts.Datanodes[node.ID] = planner.Datanode{
 			Node: node, Address: n.Node, Space: st.Space(m.cfg.MinFree), Failed: fleet.AllFailed(st.Disks),
 		}
@@ -94,48 +96,54 @@ func (s *survey) describe(info *ompb.ContainerInfo, listed func() bool) evaluati
 	} else {
 		s.describeReplicated(&c, listed)
 	}
+	c.Goal = s.goal(&c)
+	convertsOnlyListed := c.OnlyListedBlocksCount() && c.Goal.Scheme != c.Scheme()
 	// Converting a container without listed blocks would produce nothing, and would keep the check from removing the
 	// unlisted blocks.
-	if c.Goal = s.goal(&c); c.OnlyListedBlocksCount() && c.Goal.Scheme != c.Scheme() && !listed() {
+	if convertsOnlyListed && !listed() {
 		c.Goal.Scheme = c.Scheme()
 	}
 	return c
 }
 
+// describeReplicated adds the replicas of a container that is not encoded: its replica set, and then all other holders.
 func (s *survey) describeReplicated(c *evaluation.Container, listed func() bool) {
 	info := c.Info
-	blocks := false
-	wrong := len(info.Nodes) < c.Factor
+	isComplete := len(info.Nodes) >= c.Factor
 	for _, id := range info.Nodes {
-		r := s.replica(info.Id, id, true)
+		r := s.replica(info.Id, id, asMember)
 		c.Replicas = append(c.Replicas, r)
-		blocks = blocks || (r.Node.Health != fleet.Dead && r.Report.GetBlocks() > 0)
-		wrong = wrong || r.Node.Health == fleet.Dead || r.Node.State != ompb.InService ||
-			r.Report.GetState() != dnpb.ContainerState_CLOSED
+		isAway := r.Node.Health == fleet.Dead || r.Node.State != ompb.InService
+		if isAway || r.Report.GetState() != dnpb.ContainerState_CLOSED {
+			isComplete = false
+		}
 	}
 	for _, id := range s.view.Holders(info.Id) {
 		if _, registered := s.datanodes[id]; registered && !slices.Contains(info.Nodes, id) {
-			r := s.replica(info.Id, id, false)
-			c.Replicas = append(c.Replicas, r)
-			blocks = blocks || (r.Node.Health != fleet.Dead && r.Report.GetBlocks() > 0)
+			c.Replicas = append(c.Replicas, s.replica(info.Id, id, asOtherHolder))
 		}
 	}
-	c.Listed = (blocks && !wrong) || listed() // skip the lookup if nothing is wrong
+	hasBlocks := func(r evaluation.Replica) bool { return r.Node.Health != fleet.Dead && r.Report.GetBlocks() > 0 }
+	looksFine := isComplete && slices.ContainsFunc(c.Replicas, hasBlocks)
+	c.Listed = looksFine || listed() // the lookup in the tables matters only if something is wrong
 }
 
+// describeEncoded completes the description of an encoded container after addShards. Any whole replica of such a
+// container belongs to a conversion, and is not a member.
 func (s *survey) describeEncoded(c *evaluation.Container, listed func() bool) {
 	for _, id := range s.view.Holders(c.Info.Id) {
 		if _, registered := s.datanodes[id]; registered {
-			c.Replicas = append(c.Replicas, s.replica(c.Info.Id, id, false))
+			c.Replicas = append(c.Replicas, s.replica(c.Info.Id, id, asOtherHolder))
 		}
 	}
 	c.Rebuilding = s.load.Rebuilding(c.Info.Id)
 	c.LeastExposure = s.cluster.LeastExposure(c.Scheme())
 	_, blocks := c.Size()
-	wrong := slices.ContainsFunc(c.Shards, func(sh evaluation.Shard) bool {
+	anyShardAway := slices.ContainsFunc(c.Shards, func(sh evaluation.Shard) bool {
 		return !sh.Sound() || sh.Node.State != ompb.InService
 	})
-	c.Listed = (blocks > 0 && !wrong) || listed()
+	looksFine := blocks > 0 && !anyShardAway
+	c.Listed = looksFine || listed() // the lookup in the tables matters only if something is wrong
 }
 
 // addShards adds the members of an encoded container, and the stray shards of any container.
@@ -144,16 +152,19 @@ func (s *survey) addShards(c *evaluation.Container) {
 		r := s.held(heldKey{replicaKey{c.Info.Id, sh.Node}, sh.ID()}, sh.Report, member)
 		return evaluation.Shard{Replica: r, Encoding: sh.Encoding, Number: sh.Number}
 	}
+	// The metadata names the members. Their reports, if there are any, are filled in below.
 	if c.Info.Encoding != nil {
 		for i, id := range c.Info.Nodes {
-			c.Shards = append(c.Shards, shard(fleet.Shard{Node: id, Encoding: c.Info.Encoding, Number: i}, true))
+			c.Shards = append(c.Shards, shard(fleet.Shard{Node: id, Encoding: c.Info.Encoding, Number: i}, asMember))
 		}
 	}
 	for _, sh := range s.view.Shards(c.Info.Id) {
-		if i := sh.Number; i < len(c.Shards) && c.Info.Nodes[i] == sh.Node && c.Shards[i].ID() == sh.ID() {
-			c.Shards[i].Replica = shard(sh, true).Replica
+		i := sh.Number
+		isOnNamedNode := i < len(c.Shards) && c.Info.Nodes[i] == sh.Node
+		if isOnNamedNode && c.Shards[i].ID() == sh.ID() {
+			c.Shards[i].Replica = shard(sh, asMember).Replica
 		} else if _, registered := s.datanodes[sh.Node]; registered {
-			c.Strays = append(c.Strays, shard(sh, false))
+			c.Strays = append(c.Strays, shard(sh, asOtherHolder))
 		}
 	}
 }
@@ -170,12 +181,19 @@ func (s *survey) datanode(id string) evaluation.Node {
 	return evaluation.Node{ID: id, Health: fleet.Dead}
 }
 
+// The values for the parameter member of replica and held.
+const (
+	asMember      = true
+	asOtherHolder = false
+)
+
 func (s *survey) replica(container uint64, node string, member bool) evaluation.Replica {
 	report, _ := s.view.Replica(node, container)
 	return s.held(heldKey{replicaKey: replicaKey{container, node}}, report, member)
 }
 
-// held describes a replica or a shard.
+// held describes a replica or a shard, from its report and the results of its earlier orders. member says whether the
+// container's row names the node.
 func (s *survey) held(at heldKey, report *dnpb.ContainerReport, member bool) evaluation.Replica {
 	failures, proof, compared := s.running.history(at)
 	compared = compared && report != nil
@@ -184,7 +202,7 @@ func (s *survey) held(at heldKey, report *dnpb.ContainerReport, member bool) eva
 		Member:       member,
 		Report:       report,
 		Compared:     compared,
-		Verified:     compared && proof == contentOf(report),
+		Verified:     compared && proof == contentOf(report), // unchanged since the comparison
 		Partial:      s.running.isPartial(at),
 		RepairFailed: failures >= hopelessAfter,
 		Busy:         s.load.IsTaken(at.container, at.node),

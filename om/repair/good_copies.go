@@ -1,8 +1,8 @@
 // This file determines which replicas and shards are known to hold every acknowledged block.
 //
 // Invariant: a block is acknowledged only when all members have it, or after its container has begun to close because
-// of a failed write (client.ensureRepair). So the members of a container are complete unless the container is doubtful:
-// this leader has heard of a failed write, or the container was no longer open when the term began. The doubt ends when
+// of a failed write (client.ensureRepair). So the members of a container are complete unless it is unconfirmed:
+// this leader has heard of a failed write, or the container was no longer open when the term began. That ends when
 // the container is closed and its members agree. Blocks that a datanode lost while it was down are detected when it
 // compares its containers with om's lists. A member that has lost blocks says nothing about the other members.
 
@@ -47,7 +47,7 @@ func (m *Manager) Copies(fresh map[string]bool, leastAcks int) ([]safety.Group, 
 			groups = append(groups, n.copiesOf(&c))
 		}
 	}
-	if others == nil {
+	if others == nil { // no cached result could be used
 		err = m.loadContainers(add)
 	}
 	for _, id := range slices.Sorted(maps.Keys(others)) {
@@ -65,7 +65,7 @@ func (m *Manager) newCopyCount(s *survey, fresh map[string]bool, leastAcks int) 
 	}
 	n.incomplete = m.damage.pending()
 	m.running.addChecks(n.incomplete)
-	maps.DeleteFunc(n.incomplete, func(_ uint64, k *planner.Check) bool { return !k.Urgent })
+	maps.DeleteFunc(n.incomplete, func(_ uint64, check *planner.Check) bool { return !check.Urgent })
 	n.badBlocks = m.running.badBlocks()
 	n.failed = m.damage.failedWrites()
 	n.lastRound = m.last.Load()
@@ -77,8 +77,9 @@ func (m *Manager) newCopyCount(s *survey, fresh map[string]bool, leastAcks int) 
 func (n *copyCount) cleanCopies() (groups []safety.Group, others map[uint64]bool, err error) {
 	n.assessing.Lock()
 	defer n.assessing.Unlock()
-	l := n.resultCache
-	if others, _, err = n.changes(l, n.view.Touched()); others == nil || err != nil {
+	cache := n.resultCache
+	others, _, err = n.changes(cache, n.view.Touched())
+	if others == nil || err != nil {
 		return nil, nil, err
 	}
 	for at := range n.badBlocks {
@@ -87,10 +88,11 @@ func (n *copyCount) cleanCopies() (groups []safety.Group, others map[uint64]bool
 	for id := range n.incomplete {
 		others[id] = true
 	}
-	for id, r := range l.clean {
+	for id, r := range cache.clean {
 		// If a member has not reported, look the container up, because none of its blocks may be in use any more.
 		away := slices.ContainsFunc(r.nodes, func(id string) bool { return !n.fresh[id] })
-		if !r.agreed || (away && len(others) < maxLookups) {
+		isWorthLookup := away && len(others) < maxLookups
+		if !r.agreed || isWorthLookup {
 			others[id] = true
 		} else if !others[id] {
 			groups = append(groups, safety.Group{Copies: safety.GoodCopies(r.nodes), Need: r.need, Wanted: r.wanted})
@@ -113,6 +115,7 @@ func neededAndWanted(c *evaluation.Container) (need, wanted int) {
 	return 1, c.Factor
 }
 
+// copiesOf lists all replicas and shards of a container, each with how far it can be relied on.
 func (n *copyCount) copiesOf(c *evaluation.Container) (g safety.Group) {
 	g.Need, g.Wanted = neededAndWanted(c)
 	members := c.Members()
@@ -132,13 +135,15 @@ func (n *copyCount) copiesOf(c *evaluation.Container) (g safety.Group) {
 	return g
 }
 
+// condition returns how far a replica or shard can be relied on. complete is the result of completeContents.
 func (n *copyCount) condition(c *evaluation.Container, r evaluation.Replica, complete []contentID) safety.Condition {
+	shouldBeReported := r.Node.Known && c.Info.State == dnpb.ContainerState_CLOSED
 	switch {
-	case c.Lacks && n.MissingObjectCount() > 0:
+	case c.Lacks && n.MissingObjectCount() > 0: // every copy lacks the lost blocks
 		return safety.Gone
 	case c.Lacks: // the objects have not been counted yet, or have just been purged
 		return safety.Unconfirmed
-	case r.Report == nil && r.Node.Known && c.Info.State == dnpb.ContainerState_CLOSED:
+	case r.Report == nil && shouldBeReported:
 		return safety.Gone
 	case r.Report == nil: // the first block may have been written after the report
 		return safety.Unconfirmed
@@ -152,13 +157,14 @@ func (n *copyCount) condition(c *evaluation.Container, r evaluation.Replica, com
 
 // completeContents returns the content ids of the members that are known to hold every acknowledged block.
 func (n *copyCount) completeContents(c *evaluation.Container, members []evaluation.Replica) (complete []contentID) {
-	all := map[contentID]int{}
-	witnesses := map[contentID]int{}
+	all := map[contentID]int{}       // how many members report each content
+	witnesses := map[contentID]int{} // how many of those have lost no block
 	for _, r := range members {
 		if r.Verified {
 			complete = append(complete, contentOf(r.Report))
 		}
-		if r.Report != nil && (n.fresh[r.Node.ID] || r.Report.State == dnpb.ContainerState_CLOSED) {
+		isUpToDate := n.fresh[r.Node.ID] || r.Report.GetState() == dnpb.ContainerState_CLOSED
+		if r.Report != nil && isUpToDate {
 			all[contentOf(r.Report)]++
 			if n.hasLostNothing(c, r) {
 				witnesses[contentOf(r.Report)]++
@@ -166,12 +172,13 @@ func (n *copyCount) completeContents(c *evaluation.Container, members []evaluati
 		}
 	}
 	if n.incomplete[c.Info.Id] != nil {
-		return complete
+		return complete // blocks are known to be lacking, so agreement proves nothing
 	}
 	// At most mayHaveMissed members can lack the same block, so any larger group has each block on at least one member.
 	// If the members of such a group report the same content, each member therefore has all blocks.
 	for content, agreeing := range all {
-		if (agreeing == len(members) && !c.AllMayLackBlocks()) || witnesses[content] > n.mayHaveMissed(c) {
+		isUnanimous := agreeing == len(members) && !c.AllMayLackBlocks()
+		if isUnanimous || witnesses[content] > n.mayHaveMissed(c) {
 			complete = append(complete, content)
 		}
 	}
@@ -180,26 +187,31 @@ func (n *copyCount) completeContents(c *evaluation.Container, members []evaluati
 
 // hasLostNothing reports whether a member still has every block that it has acknowledged.
 func (n *copyCount) hasLostNothing(c *evaluation.Container, r evaluation.Replica) bool {
-	return n.compared[r.Node.ID] && !r.Partial && r.Report.State != dnpb.ContainerState_UNHEALTHY &&
-		n.badBlocks[replicaKey{c.Info.Id, r.Node.ID}] == nil
+	if !n.compared[r.Node.ID] || r.Partial {
+		return false
+	}
+	return r.Report.State != dnpb.ContainerState_UNHEALTHY && n.badBlocks[replicaKey{c.Info.Id, r.Node.ID}] == nil
 }
 
 // mayHaveMissed returns how many members can lack the same acknowledged block. Members also differ briefly
-// while they write or delete blocks, so unless the container is doubtful, only a lasting difference counts.
+// while they write or delete blocks, so unless the container is unconfirmed, only a lasting difference counts.
 func (n *copyCount) mayHaveMissed(c *evaluation.Container) int {
+	writeMayHaveFailed := n.lastRound.isUnconfirmed(c.Info) || n.failed[c.Info.Id]
+	differenceHasLasted := c.Settled
 	switch {
-	case !n.lastRound.doubts(c.Info) && !n.failed[c.Info.Id] && !c.Settled:
+	case !writeMayHaveFailed && !differenceHasLasted:
 		return 0
 	case c.Info.Encoding != nil: // a write needs one shard more than a read
 		return max(c.Scheme().Parity-1, 1)
 	}
-	return max(3-n.leastAcks, 1)
+	return max(3-n.leastAcks, 1) // those of three replicas that need not acknowledge a write
 }
 
-// doubts reports whether a container was doubtful in a round. Before the first round, every container that is not open
-// is doubtful.
-func (a *assessment) doubts(info *ompb.ContainerInfo) bool {
-	return a.doubtful[info.Id] || (a.made.IsZero() && info.State != dnpb.ContainerState_OPEN)
+// isUnconfirmed reports whether a container was unconfirmed in a round. Before the first round, every container that
+// is not open is unconfirmed.
+func (a *assessment) isUnconfirmed(info *ompb.ContainerInfo) bool {
+	isFromEarlierTerm := a.made.IsZero() && info.State != dnpb.ContainerState_OPEN
+	return a.unconfirmed[info.Id] || isFromEarlierTerm
 }
 
 // agreed reports whether a container and all its members are closed, and the members have the same content or were each
@@ -215,5 +227,6 @@ func agreed(c *evaluation.Container) bool {
 		same = same && contentOf(r.Report) == contentOf(members[0].Report)
 		verified = verified && r.Verified
 	}
-	return c.Info.State == dnpb.ContainerState_CLOSED && (same || verified)
+	isComplete := same || verified
+	return isComplete && c.Info.State == dnpb.ContainerState_CLOSED
 }

@@ -63,7 +63,7 @@ func (x *missingIndex) note(container uint64, ordered, missing []uint64) {
 	defer x.mu.Unlock()
 	old := x.blocks[container]
 	next := slices.Clone(missing)
-	if len(ordered) > 0 {
+	if len(ordered) > 0 { // the repair says nothing about the other blocks, so they stay missing
 		for _, l := range old {
 			if !slices.Contains(ordered, l) {
 				next = append(next, l)
@@ -72,10 +72,12 @@ func (x *missingIndex) note(container uint64, ordered, missing []uint64) {
 	}
 	slices.Sort(next)
 	next = slices.Compact(next)
-	if slices.Equal(next, old) || (len(next) > len(old) && x.count+len(next)-len(old) > maxMissingBlocks) {
+	growth := len(next) - len(old)
+	exceedsLimit := growth > 0 && x.count+growth > maxMissingBlocks
+	if slices.Equal(next, old) || exceedsLimit {
 		return
 	}
-	x.count += len(next) - len(old)
+	x.count += growth
 	x.changes++
 	x.unsaved[container] = true
 	x.blocks[container] = next
@@ -83,6 +85,9 @@ func (x *missingIndex) note(container uint64, ordered, missing []uint64) {
 		delete(x.blocks, container)
 	}
 }
+
+// forget records that no block of a container is missing.
+func (x *missingIndex) forget(container uint64) { x.note(container, nil, nil) }
 
 // load adds a row from the metadata. It ignores maxMissingBlocks, because a row that is not loaded is never deleted.
 func (x *missingIndex) load(row *ompb.SetMissingBlocks) {
@@ -130,9 +135,9 @@ func (m *Manager) LoadMissing(tx *table.Txn) {
 		info := state.Container(tx, row.Container)
 		m.missing.load(row)
 		if info == nil {
-			m.missing.note(row.Container, nil, nil)
+			m.missing.forget(row.Container)
 		} else if !info.InBackup() {
-			m.damage.begin([]uint64{row.Container}, false, nil)
+			m.damage.begin([]uint64{row.Container}, routineCheck, nil)
 		}
 	}
 }
@@ -194,12 +199,19 @@ func (m *Manager) Checking() (checking, fetching bool, err error) {
 	s := m.survey(m.now(), nil)
 	for id, n := range s.datanodes {
 		_, done := m.compared.Load(id)
-		checking = checking || (n.Health != fleet.Dead && !done)
+		if n.Health != fleet.Dead && !done {
+			checking = true
+		}
 	}
 	checks := m.damage.pending()
 	m.running.addChecks(checks)
-	for id, k := range checks {
-		if !k.Urgent || m.missing.has(id) || fetching || (checking && k.Backup == nil) {
+	for id, check := range checks {
+		if fetching {
+			break // both results are true
+		}
+		mayFindNewLoss := check.Urgent && !m.missing.has(id)
+		mayChangeResult := !checking || check.Backup != nil
+		if !mayFindNewLoss || !mayChangeResult {
 			continue
 		}
 		c, known, err := s.find(id)
@@ -208,7 +220,7 @@ func (m *Manager) Checking() (checking, fetching bool, err error) {
 		}
 		if known && evaluation.Evaluate(c).Health != evaluation.Missing {
 			checking = true
-			fetching = k.Backup != nil
+			fetching = check.Backup != nil
 		}
 	}
 	return checking, fetching, nil
@@ -221,10 +233,17 @@ func (m *Manager) mayHold(info *ompb.ContainerInfo, s *survey) (ids []string) {
 	holders := m.view.Holders(info.Id)
 	for id, n := range s.datanodes {
 		member := slices.Contains(info.Nodes, id)
-		dead := n.Health == fleet.Dead
-		failed := slices.ContainsFunc(s.used[id].Disks, func(d *dnpb.Disk) bool { return d.Failed })
-		silent := info.Encoding != nil && !n.Known
-		if (member && (dead || failed || silent)) || (dead && (!n.Known || slices.Contains(holders, id))) {
+		mayHaveIt := false
+		switch {
+		case n.Health == fleet.Dead:
+			hadIt := member || slices.Contains(holders, id)
+			mayHaveIt = hadIt || !n.Known
+		case member:
+			hasFailedDisk := slices.ContainsFunc(s.statuses[id].Disks, func(d *dnpb.Disk) bool { return d.Failed })
+			hasUnreportedShard := info.Encoding != nil && !n.Known
+			mayHaveIt = hasFailedDisk || hasUnreportedShard
+		}
+		if mayHaveIt {
 			ids = append(ids, id)
 		}
 	}
@@ -262,12 +281,13 @@ func (m *Manager) missingObjects(ctx context.Context, missing map[uint64]*missin
 		return page, nil
 	}
 	var last []byte
-	add := func(o state.Reference) bool {
+	add := func(o state.Reference) (goOn bool) {
 		if o.Past != past {
 			return ctx.Err() == nil
 		}
-		if first := firstMissing(o.Key.Blocks, missing); first.GetContainer() != o.Block.Container ||
-			first.GetLocal() != o.Block.Local {
+		first := firstMissing(o.Key.Blocks, missing)
+		isFirstMissing := first.GetContainer() == o.Block.Container && first.GetLocal() == o.Block.Local
+		if !isFirstMissing {
 			return ctx.Err() == nil
 		}
 		if len(page.Objects) == limit {
@@ -293,14 +313,14 @@ func (m *Manager) missingObjects(ctx context.Context, missing map[uint64]*missin
 		for _, id := range slices.Sorted(maps.Keys(missing)) {
 			locals := missing[id].locals
 			if missing[id].all {
-				locals = []uint64{0}
+				locals = []uint64{0} // for references.Of, 0 stands for all blocks of the container
 			}
 			for _, local := range locals {
 				if page.Next != nil || ctx.Err() != nil {
 					return ctx.Err()
 				}
 				if local != 0 && bytes.Compare(table.BlockKey(id, local+1), after) <= 0 {
-					continue
+					continue // an earlier page had all references to this block
 				}
 				references.Of(id, local, after, add)
 			}
@@ -332,10 +352,12 @@ type loggedMissing struct {
 // has changed, and once a minute while objects are missing. It reads the row of each missing object, which can take
 // minutes in a large store, so rounds do not wait for it. Only one call may run at a time.
 func (m *Manager) WatchMissing(ctx context.Context) error {
-	last, version := m.missing.logged, m.missing.version()
+	last := m.missing.logged
+	version := m.missing.version()
 	containers := m.Status().ByHealth[string(evaluation.Missing)]
-	if version == last.version && containers == last.containers &&
-		(m.MissingObjectCount() == 0 || m.now().Sub(last.at) < missingInterval) {
+	isUnchanged := version == last.version && containers == last.containers
+	isRecountDue := m.MissingObjectCount() > 0 && m.now().Sub(last.at) >= missingInterval
+	if isUnchanged && !isRecountDue {
 		return nil
 	}
 	missing, err := m.findMissing()
@@ -350,15 +372,28 @@ func (m *Manager) WatchMissing(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	found := make(map[string]bool, len(list.Objects))
+	found := m.logNewMissing(list.Objects, last.objects)
+	if m.MissingObjectCount() > 0 && len(found)+len(past.Objects) == 0 {
+		m.running.retryAfterGivingUp() // nothing needs the lost blocks any more, so failed repairs can succeed
+	}
+	m.missing.logged = loggedMissing{at: m.now(), version: version, objects: found, containers: containers}
+	m.missing.past.Store(int64(len(past.Objects)))
+	m.missing.objects.Store(int64(len(found)))
+	return nil
+}
+
+// logNewMissing logs the objects whose names are not in known, and returns the names of all objects.
+func (m *Manager) logNewMissing(objects []*ompb.MissingObject, known map[string]bool) map[string]bool {
+	found := make(map[string]bool, len(objects))
 	logged := 0
-	for _, o := range list.Objects {
+	for _, o := range objects {
 		name := strings.Join([]string{o.Volume, o.Bucket, o.Key, o.VersionId}, "\x00")
 		found[name] = true
-		if last.objects[name] {
+		if known[name] {
 			continue
 		}
-		if logged++; logged <= maxMissingLogged {
+		logged++
+		if logged <= maxMissingLogged {
 			m.log.Error().Str("volume", o.Volume).Str("bucket", o.Bucket).Str("key", o.Key).Str("version", o.VersionId).
 				Stringer("block", o.Block).Strs("may_be_on", o.Nodes).
 				Msg("object cannot be read: no reachable datanode has one of its blocks")
@@ -368,11 +403,5 @@ func (m *Manager) WatchMissing(ctx context.Context) error {
 		m.log.Error().Int("objects", logged).Int("logged", maxMissingLogged).
 			Msg("more objects cannot be read; see ozone admin container report")
 	}
-	if m.MissingObjectCount() > 0 && len(found)+len(past.Objects) == 0 {
-		m.running.retryAfterGivingUp()
-	}
-	m.missing.logged = loggedMissing{m.now(), version, found, containers}
-	m.missing.past.Store(int64(len(past.Objects)))
-	m.missing.objects.Store(int64(len(found)))
-	return nil
+	return found
 }

@@ -12,14 +12,20 @@ import (
 // failed write. It returns false once an order for the container has failed.
 func (m *Manager) IsCompleting(container uint64) bool {
 	copying, failed := m.running.progressOf(container)
-	return !m.stopped.Load() && !failed && (copying || m.damage.hasFailedWrite(container))
+	if m.stopped.Load() || failed {
+		return false
+	}
+	return copying || m.damage.hasFailedWrite(container)
 }
 
+// progressOf reports whether an order is copying or repairing a container, and whether one has failed recently.
 func (r *running) progressOf(container uint64) (copying, failed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for at, t := range r.tasks {
-		copying = copying || (at.container == container && t.IsHeavy())
+		if at.container == container && t.IsHeavy() {
+			copying = true
+		}
 	}
 	for at := range r.failures {
 		failed = failed || at.container == container
@@ -31,6 +37,9 @@ func (r *running) progressOf(container uint64) (copying, failed bool) {
 func (m *Manager) IsSettled() bool {
 	last := m.last.Load()
 	lacking := []evaluation.Health{evaluation.UnderReplicated, evaluation.Unhealthy, evaluation.Missing}
-	return last.GetLeaderReady() && len(last.doubtful) == 0 && len(m.running.badBlocks()) == 0 &&
-		!slices.ContainsFunc(lacking, func(h evaluation.Health) bool { return last.ByHealth[string(h)] > 0 })
+	if !last.GetLeaderReady() || len(last.unconfirmed) > 0 {
+		return false
+	}
+	lacksCopies := slices.ContainsFunc(lacking, func(h evaluation.Health) bool { return last.ByHealth[string(h)] > 0 })
+	return !lacksCopies && len(m.running.badBlocks()) == 0
 }

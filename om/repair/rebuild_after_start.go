@@ -26,10 +26,15 @@ func (m *Manager) RebuildWaitsFor(node string) string {
 	if !compared {
 		return "this datanode is comparing its containers with the metadata"
 	}
-	reported, last := value.(time.Time), m.last.Load()
+	reported := value.(time.Time)
+	last := m.last.Load()
 	for _, n := range m.nodes.All() {
 		id := n.Node.Id
-		if id != ompb.BackupNode && last.members[id] > 0 && !last.dead[id] && m.view.Status(id).Seen.Before(reported) {
+		isCountedOn := last.members[id] > 0 && !last.dead[id]
+		if id == ompb.BackupNode || !isCountedOn {
+			continue
+		}
+		if m.view.Status(id).Seen.Before(reported) {
 			return fmt.Sprintf("datanode %s (%s) has to report, or its data have to be rebuilt", n.Node.Host, id)
 		}
 	}
@@ -51,13 +56,17 @@ func (m *Manager) RebuildWaitsFor(node string) string {
 // noteRebuildable counts a container that has too few good copies, as the status counts them. Data without a source in
 // the cluster do not count, because waiting does not bring them back.
 func (a *assessment) noteRebuildable(n *copyCount, c *evaluation.Container, v evaluation.Verdict) {
-	hopeless := v.Health == evaluation.Missing || v.Health == evaluation.Unhealthy ||
-		(c.Lacks && v.Health != evaluation.UnderReplicated)
-	if !c.Listed || c.Info.InBackup() || hopeless {
+	if !c.Listed || c.Info.InBackup() {
+		return
+	}
+	lacksOnlyLostBlocks := c.Lacks && v.Health != evaluation.UnderReplicated
+	if isUnreadable(v) || lacksOnlyLostBlocks {
 		return
 	}
 	least := safety.Good
-	if c.Info.State != dnpb.ContainerState_CLOSED && !a.doubtful[c.Info.Id] && !v.LostWhileOpen && !c.Incomplete {
+	hasLostBlocks := v.LostWhileOpen || c.Incomplete
+	mayLackBlocks := hasLostBlocks || a.unconfirmed[c.Info.Id]
+	if c.Info.State != dnpb.ContainerState_CLOSED && !mayLackBlocks {
 		least = safety.Unconfirmed // the reports of a container that is being written always lag behind
 	}
 	excused := func(id string) bool { // nothing replaces the copies of such a datanode

@@ -136,6 +136,7 @@ func (m *Manager) Run(ctx context.Context, now time.Time, lag time.Duration) err
 	return m.round(ctx, now)
 }
 
+// round records the results of finished orders, assesses the containers, makes a plan, and carries it out.
 func (m *Manager) round(ctx context.Context, now time.Time) error {
 	m.requested.Store(false)
 	m.running.expire(now)
@@ -164,10 +165,11 @@ func (m *Manager) round(ctx context.Context, now time.Time) error {
 	}
 	errs = append(errs, s.carryOut(ctx, p, bal), m.fenceOld(ctx, a.fence), m.forgetOver(ctx, a.over),
 		s.eraseRetired(ctx, a.retired), m.moveStates(ctx, s, a))
-	news, err := m.wishes.readBucketsOf(m.catalog, a.unread, now, m.cfg.Interval)
+	// A container whose buckets have changed may need another scheme, so the next round assesses it again.
+	changed, err := m.wishes.readBucketsOf(m.catalog, a.unread, now, m.cfg.Interval)
 	m.assessing.Lock()
 	defer m.assessing.Unlock()
-	for _, id := range news {
+	for _, id := range changed {
 		m.resultCache.dirty[id] = true
 		m.RunSoon()
 	}
@@ -179,14 +181,15 @@ func (m *Manager) remember(a *assessment) {
 	a.warn(m.log, m.last.Load())
 	a.countDone(m.last.Load())
 	m.last.Store(a)
-	m.damage.begin(a.due, false, nil)
+	m.damage.begin(a.due, routineCheck, nil)
 	m.damage.keepFailedWrites(a)
 }
 
 // ReportBadBlock handles a report that a node's copy of a block is damaged. The node gets an order to
 // verify the block and to replace it if necessary, so a wrong report does no harm.
 func (m *Manager) ReportBadBlock(node string, id *commonpb.BlockID) {
-	if id.GetContainer() == 0 || id.GetLocal() == 0 || !m.nodes.Has(node) {
+	namesBlock := id.GetContainer() != 0 && id.GetLocal() != 0
+	if !namesBlock || !m.nodes.Has(node) {
 		return
 	}
 	m.damage.note(replicaKey{id.GetContainer(), node}, []uint64{id.GetLocal()})
@@ -194,8 +197,10 @@ func (m *Manager) ReportBadBlock(node string, id *commonpb.BlockID) {
 	m.RunSoon()
 }
 
-// ReportIncompleteReplica is ReportIncomplete for a datanode's report about its own replica or shard.
+// ReportIncompleteReplica handles a datanode's report that its own copy of a container lacks blocks. That copy no
+// longer counts as verified, and the container gets an urgent check.
 func (m *Manager) ReportIncompleteReplica(node string, container uint64) {
+	// The report does not say whether it is about a replica or a shard, so everything that the node holds is marked.
 	at := replicaKey{container, node}
 	m.running.notePartial(heldKey{replicaKey: at})
 	for _, shard := range m.view.Shards(container) {
@@ -210,8 +215,8 @@ func (m *Manager) ReportIncompleteReplica(node string, container uint64) {
 // container is open, it is closed first. Then each replica is compared with om's list, and gets missing
 // blocks from the others.
 func (m *Manager) ReportIncomplete(container uint64) {
-	m.damage.begin([]uint64{container}, true, nil)
-	m.damage.noteFailedWrite(container, m.now()) // the doubt must outlast a check that fails
+	m.damage.begin([]uint64{container}, urgentCheck, nil)
+	m.damage.noteFailedWrite(container, m.now()) // the container stays unconfirmed even if the check fails
 	m.RunSoon()
 }
 
@@ -226,7 +231,7 @@ func (m *Manager) ReportCompared(node string, done bool) {
 }
 
 // ReportFailedWrite notes that a client has continued a write without one member of a container. The container counts
-// as doubtful until it is closed and its members agree.
+// as unconfirmed until it is closed and its members agree.
 func (m *Manager) ReportFailedWrite(container uint64) {
 	m.damage.noteFailedWrite(container, m.now())
 	m.RunSoon()

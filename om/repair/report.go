@@ -57,8 +57,10 @@ type share struct {
 
 // count adds a share to the tally n times. An n of -1 subtracts the share.
 func (t *tally) count(sh *share, n int) {
-	if t.ByState[sh.state.String()] += uint64(n); t.ByState[sh.state.String()] == 0 {
-		delete(t.ByState, sh.state.String())
+	state := sh.state.String()
+	t.ByState[state] += uint64(n) // for -1, the sum wraps around to one less
+	if t.ByState[state] == 0 {
+		delete(t.ByState, state)
 	}
 	if sh.health != "" {
 		t.ByHealth[string(sh.health)] += uint64(n)
@@ -75,25 +77,29 @@ func (t *tally) count(sh *share, n int) {
 
 // merge copies the counts of an earlier tally to a new one.
 func (t *tally) merge(from *tally) {
-	from.ReportedNs = t.ReportedNs
+	from.ReportedNs = t.ReportedNs // so that the merge keeps the new time
 	proto.Merge(t.ReplicationReport, from.ReplicationReport)
 	t.members = maps.Clone(from.members)
 	t.needed = maps.Clone(from.needed)
 	t.unhealthy = from.unhealthy
 }
 
-// add counts a container.
+// add counts a container, and returns what it has contributed, so that a later round can subtract that again.
 func (t *tally) add(s *survey, c *evaluation.Container, v evaluation.Verdict) *share {
 	sh := &share{state: c.Info.State, health: v.Health, follows: !c.Info.FixedScheme, stored: t.addStored(s, c, v),
 		nodes: make([]string, 0, len(c.Info.Nodes))}
 	// Repairs skip freed blocks, so a container with only freed blocks stays under-replicated until datanodes have
 	// deleted those blocks.
-	sh.needed = v.Health != evaluation.Empty && (c.Listed || v.Health != evaluation.UnderReplicated) &&
-		!isAbandoned(c)
+	hasOnlyFreedBlocks := !c.Listed && v.Health == evaluation.UnderReplicated
+	isEmpty := v.Health == evaluation.Empty
+	hasObjects := !isEmpty && !hasOnlyFreedBlocks
+	sh.needed = hasObjects && !isAbandoned(c)
 	for i, id := range c.Info.Nodes {
-		if v.Health != evaluation.Empty || i >= len(c.Shards) || !c.Shards[i].MayLeave() {
-			sh.nodes = append(sh.nodes, s.datanode(id).ID) // reuse the survey's string to save memory
+		isShardOfEmpty := isEmpty && i < len(c.Shards)
+		if isShardOfEmpty && c.Shards[i].MayLeave() {
+			continue // the container must not hold up the decommissioning of this node
 		}
+		sh.nodes = append(sh.nodes, s.datanode(id).ID) // reuse the survey's string to save memory
 	}
 	all := c.Replicas
 	if c.Info.Encoding != nil {
@@ -114,7 +120,8 @@ func (t *tally) add(s *survey, c *evaluation.Container, v evaluation.Verdict) *s
 // isAbandoned reports whether a container without objects stays CLOSING, because all its members are dead.
 func isAbandoned(c *evaluation.Container) bool {
 	lives := func(r evaluation.Replica) bool { return r.Node.Health != fleet.Dead }
-	return c.Info.State == dnpb.ContainerState_CLOSING && !c.Listed && !slices.ContainsFunc(c.Members(), lives)
+	closesWithoutObjects := c.Info.State == dnpb.ContainerState_CLOSING && !c.Listed
+	return closesWithoutObjects && !slices.ContainsFunc(c.Members(), lives)
 }
 
 // addSample adds the details of a container that is not healthy.
@@ -167,7 +174,8 @@ func (m *Manager) LongestShortage() (longest time.Duration) {
 // Replaced reports whether a datanode was dead in the last round, and no container with objects had it as a member.
 func (m *Manager) Replaced(node string) bool {
 	last := m.last.Load()
-	return last.GetLeaderReady() && last.dead[node] && last.needed[node] == 0
+	isDeadAndUnneeded := last.dead[node] && last.needed[node] == 0
+	return last.GetLeaderReady() && isDeadAndUnneeded
 }
 
 // CompleteStatus is like Status, but assesses the containers again if the last round could not judge them, or judged
@@ -179,7 +187,7 @@ func (m *Manager) CompleteStatus() (*ompb.ReplicationReport, error) {
 	last := m.last.Load()
 	now := m.survey(m.now(), nil)
 	isCurrent := last.LeaderReady && now.sameGoals(last.basis)
-	if isCurrent || !now.ready {
+	if isCurrent || !now.ready { // until all datanodes have reported, a new assessment would be no better
 		return m.Status(), nil
 	}
 	m.RunSoon()
@@ -189,7 +197,9 @@ func (m *Manager) CompleteStatus() (*ompb.ReplicationReport, error) {
 // withOrders adds the number of running orders and the state of the manager and the balancer to a report.
 func (m *Manager) withOrders(report *ompb.ReplicationReport) *ompb.ReplicationReport {
 	orders, _ := m.running.size()
-	report.Running, report.Orders, report.Balancer = !m.stopped.Load(), uint64(orders), m.lastBalancer().status()
+	report.Running = !m.stopped.Load()
+	report.Orders = uint64(orders)
+	report.Balancer = m.lastBalancer().status()
 	return report
 }
 
@@ -215,7 +225,8 @@ func (m *Manager) Report(op *ompb.GetReplication) (*ompb.ReplicationReport, erro
 	if err != nil || op.GetPlan() == nil {
 		return m.withOrders(a.ReplicationReport), err
 	}
-	p, err := s.plan(a, bal, true)
+	const unlimited = true
+	p, err := s.plan(a, bal, unlimited)
 	if err != nil {
 		return nil, err
 	}
@@ -239,7 +250,8 @@ func describeStep(s *planner.Step) *ompb.PlannedStep {
 	case evaluation.Switch:
 		out.Scheme = ompb.SchemeOf(s.Encoding).String()
 	case evaluation.Rebuild, evaluation.Discard:
-		out.Scheme, out.Shard = ompb.SchemeOf(s.Encoding).String(), proto.Uint32(uint32(s.Shard))
+		out.Scheme = ompb.SchemeOf(s.Encoding).String()
+		out.Shard = proto.Uint32(uint32(s.Shard))
 	}
 	return out
 }

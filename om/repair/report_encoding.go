@@ -31,7 +31,8 @@ func (t *tally) addStored(s *survey, c *evaluation.Container, v evaluation.Verdi
 		r.Conversions++
 	}
 	bytes, _ := c.Size()
-	if v.Health == evaluation.Empty || (!c.Listed && bytes == 0) {
+	isUnused := !c.Listed && bytes == 0 // an open container is never called Empty
+	if v.Health == evaluation.Empty || isUnused {
 		return st
 	}
 	st = stored{counts: true, bytes: bytes, disk: diskBytes(c), degraded: v.Degraded, waiting: v.Waits != ""}
@@ -46,21 +47,24 @@ func (t *tally) addStored(s *survey, c *evaluation.Container, v evaluation.Verdi
 		return st
 	}
 	st.scheme = c.Scheme()
-	st.saved = 3*bytes - min(3*bytes, c.RebuildBytes()*uint64(st.scheme.Shards()))
+	asThreeReplicas := 3 * bytes
+	asShards := c.RebuildBytes() * uint64(st.scheme.Shards())
+	st.saved = asThreeReplicas - min(asThreeReplicas, asShards)
 	return st
 }
 
 // countStored adds a container n times to the report on how data are stored. The sums wrap around, so a negative number
 // converted to uint64 subtracts the container.
 func (t *tally) countStored(st *stored, n uint64) {
-	r, encoded := t.Encoding, st.scheme.Shards() > 0
+	r := t.Encoding
+	encoded := st.scheme.Shards() > 0
 	add := func(to *ompb.Stored) {
-		to.Containers = to.Containers + n
-		to.Bytes = to.Bytes + n*st.bytes
-		to.DiskBytes = to.DiskBytes + n*st.disk
+		to.Containers += n
+		to.Bytes += n * st.bytes
+		to.DiskBytes += n * st.disk
 	}
 	switch {
-	case !st.counts:
+	case !st.counts: // an empty container is in no category
 	case st.degraded:
 		add(r.Degraded)
 	case st.waiting:
@@ -109,10 +113,11 @@ func (s *survey) exposed(c *evaluation.Container) bool {
 	for _, member := range c.Members() {
 		domains = append(domains, member.Node.Domain)
 	}
-	one := fleet.Tolerance{Machines: min(s.replicated.Machines, 1), Racks: s.replicated.Racks}
+	required := fleet.Tolerance{Machines: min(s.replicated.Machines, 1), Racks: s.replicated.Racks}
 	if c.Info.Encoding != nil {
-		return !fleet.ToleranceOf(domains, c.Scheme().Parity).Covers(one)
+		return !fleet.ToleranceOf(domains, c.Scheme().Parity).Covers(required)
 	}
-	isRedundant := (c.Factor > 1 || c.Goal.Raise) && !c.Info.InBackup()
-	return isRedundant && fleet.ReplicaTolerance(domains).Machines < one.Machines
+	wantsSeveralCopies := c.Factor > 1 || c.Goal.Raise
+	isRedundant := wantsSeveralCopies && !c.Info.InBackup()
+	return isRedundant && fleet.ReplicaTolerance(domains).Machines < required.Machines
 }

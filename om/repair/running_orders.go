@@ -60,6 +60,8 @@ type task struct {
 	lacks    bool     // Copy, Rebuild: the result lacks blocks that no source has
 }
 
+func (t *task) isUrgentCheck() bool { return t.Check != nil && t.Check.Urgent }
+
 // failure counts the failed orders for a replica.
 type failure struct {
 	count  int
@@ -82,8 +84,8 @@ func (r *running) load() *planner.Load {
 	for _, t := range r.tasks {
 		l.Add(&t.Step)
 	}
-	for p, f := range r.failures {
-		l.AddFailure(p.container, p.node, r.now().Before(f.until))
+	for key, f := range r.failures {
+		l.AddFailure(key.container, key.node, r.now().Before(f.until))
 	}
 	return l
 }
@@ -114,19 +116,21 @@ func (r *running) isPartial(at heldKey) bool {
 }
 
 // has reports whether an order for the replica is running.
-func (r *running) has(p replicaKey) bool {
+func (r *running) has(key replicaKey) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.tasks[p] != nil
+	return r.tasks[key] != nil
 }
 
 // addChecks adds the urgent checks whose orders are running, by container.
 func (r *running) addChecks(to map[uint64]*planner.Check) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for p, t := range r.tasks {
-		if k := t.Check; k != nil && k.Urgent && (to[p.container] == nil || to[p.container].Backup == nil) {
-			to[p.container] = k
+	for key, t := range r.tasks {
+		// Of several checks of one container, callers must see the one that reads from the backup.
+		hasCheckWithBackup := to[key.container] != nil && to[key.container].Backup != nil
+		if t.isUrgentCheck() && !hasCheckWithBackup {
+			to[key.container] = t.Check
 		}
 	}
 }
@@ -137,10 +141,10 @@ func (r *running) badBlocks() map[replicaKey][]uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	bad := r.damage.noted()
-	for p, t := range r.tasks {
+	for key, t := range r.tasks {
 		if len(t.Locals) > 0 {
-			bad[p] = append(bad[p], t.Locals...)
-			slices.Sort(bad[p])
+			bad[key] = append(bad[key], t.Locals...)
+			slices.Sort(bad[key])
 		}
 	}
 	return bad
@@ -158,12 +162,13 @@ func (r *running) size() (tasks int, bytes uint64) {
 
 // order sends an order to a datanode, unless another order for the same replica is running.
 func (r *running) order(ctx context.Context, now time.Time, s *planner.Step, msg *dnpb.Order) error {
-	p, t := replicaOf(s), &task{Step: *s, progress: now, withdraw: func() {}}
+	key := replicaOf(s)
+	t := &task{Step: *s, progress: now, withdraw: func() {}}
 	r.mu.Lock()
-	taken := r.tasks[p] != nil
+	taken := r.tasks[key] != nil
 	if !taken {
-		r.tasks[p] = t
-		r.damage.take(p, s.Locals)
+		r.tasks[key] = t
+		r.damage.take(key, s.Locals) // the task holds these bad blocks now
 	}
 	if s.Kind == evaluation.Delete || s.Kind == evaluation.Discard { // even a failed order may delete the data
 		delete(r.verified, heldBy(s))
@@ -173,12 +178,12 @@ func (r *running) order(ctx context.Context, now time.Time, s *planner.Step, msg
 		return nil
 	}
 	withdraw, err := r.orders.GiveOrFail(ctx, s.Node, msg,
-		func() { r.carriedOut(p, t) }, func(f *dnpb.OrderFailure) { r.failed(p, t, f) })
+		func() { r.carriedOut(key, t) }, func(f *dnpb.OrderFailure) { r.failed(key, t, f) })
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
-		delete(r.tasks, p)
-		r.damage.note(p, s.Locals)
+		delete(r.tasks, key)
+		r.damage.note(key, s.Locals) // the bad blocks wait for another order
 		return err
 	}
 	t.withdraw = withdraw
@@ -186,40 +191,41 @@ func (r *running) order(ctx context.Context, now time.Time, s *planner.Step, msg
 }
 
 // carriedOut handles a datanode's report of a finished order.
-func (r *running) carriedOut(p replicaKey, t *task) {
-	report, known := r.view.Report(p.node, p.container, heldBy(&t.Step).id)
+func (r *running) carriedOut(key replicaKey, t *task) {
+	report, known := r.view.Report(key.node, key.container, heldBy(&t.Step).id)
 	if t.Kind == evaluation.Delete {
-		r.view.Gone(p.node, p.container)
+		r.view.Gone(key.node, key.container)
 	}
 	if t.Kind == evaluation.Discard {
-		r.view.ShardGone(p.node, p.container, heldBy(&t.Step).id)
+		r.view.ShardGone(key.node, key.container, heldBy(&t.Step).id)
 	}
 	defer r.ended()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.tasks[p] != t {
-		return
+	if r.tasks[key] != t {
+		return // the task was given up meanwhile
 	}
-	whole := t.Kind == evaluation.Repair && t.Locals == nil
-	if whole && report == nil && known {
-		r.giveUp(p, t, r.now()) // no source had any block, and the next round would find the same
+	whole := t.Kind == evaluation.Repair && t.Locals == nil // a repair of all blocks, not of single ones
+	nodeHasNothing := report == nil && known
+	if whole && nodeHasNothing {
+		r.giveUp(key, t, r.now()) // no source had any block, and the next round would find the same
 		return
 	}
 	if whole && !verifies(&t.Step) { // the lost blocks are present, but only reading them shows whether they are intact
-		r.damage.note(p, r.missing.of(p.container))
+		r.damage.note(key, r.missing.of(key.container))
 	}
 	if t.IsHeavy() {
-		r.missing.note(p.container, t.Locals, r.lostElsewhere(p, t))
+		r.missing.note(key.container, t.Locals, r.lostElsewhere(key, t))
 	}
-	delete(r.failures, p)
+	delete(r.failures, key)
 	if whole || t.Adds() {
 		delete(r.partial, heldBy(&t.Step))
 	}
 	if t.Adds() {
-		t.done = true // see Manager.arrivals
+		t.done = true // the task stays until Manager.arrivals has recorded the new replica or shard
 		return
 	}
-	delete(r.tasks, p)
+	delete(r.tasks, key)
 	if whole && report != nil {
 		r.verified[heldBy(&t.Step)] = contentOf(report)
 	}
@@ -228,14 +234,16 @@ func (r *running) carriedOut(p replicaKey, t *task) {
 // lostElsewhere returns the blocks that stay missing although an order has succeeded. A shard that is not known to have
 // lacked anything has only shown its own pieces, which do not make a block readable. So a block stays missing while
 // the repair of another shard fails because of that block. The caller holds mu.
-func (r *running) lostElsewhere(p replicaKey, t *task) (lost []uint64) {
-	missing := r.missing.of(p.container)
-	hasLacked := r.failures[p].count > 0 || r.partial[heldBy(&t.Step)]
-	if len(missing) == 0 || t.Kind != evaluation.Repair || t.Encoding == nil || hasLacked {
+func (r *running) lostElsewhere(key replicaKey, t *task) (lost []uint64) {
+	missing := r.missing.of(key.container)
+	hasLacked := r.failures[key].count > 0 || r.partial[heldBy(&t.Step)]
+	isRepairOfShard := t.Kind == evaluation.Repair && t.Encoding != nil
+	showsOnlyOwnPieces := isRepairOfShard && !hasLacked
+	if len(missing) == 0 || !showsOnlyOwnPieces {
 		return nil
 	}
 	for other, f := range r.failures {
-		if other.container == p.container && r.view.Health(other.node) == fleet.Healthy {
+		if other.container == key.container && r.view.Health(other.node) == fleet.Healthy {
 			lost = append(lost, f.lost...)
 		}
 	}
@@ -245,15 +253,17 @@ func (r *running) lostElsewhere(p replicaKey, t *task) (lost []uint64) {
 	})
 }
 
-func (r *running) failed(p replicaKey, t *task, f *dnpb.OrderFailure) {
-	// The datanode gives the warning.
-	r.log.Info().Uint64("container", p.container).EmbedObject(r.view.Status(t.Node)).
+// failed handles a datanode's report of a failed order. It records which blocks no source had, and gives the task up,
+// unless the task has written a replacement that lacks only such blocks.
+func (r *running) failed(key replicaKey, t *task, f *dnpb.OrderFailure) {
+	// This is no warning, because the datanode has logged one.
+	r.log.Info().Uint64("container", key.container).EmbedObject(r.view.Status(t.Node)).
 		Stringer("what", t.Kind).Str("code", f.GetCode()).Str("reason", f.GetReason()).Msg("order failed")
 	lost := f.GetCode() == string(ozerr.BlockNotFound)
 	if len(f.GetLost()) > 0 {
-		r.missing.note(p.container, t.Locals, f.Lost)
+		r.missing.note(key.container, t.Locals, f.Lost)
 	} else if f.GetReadable() && t.Encoding == nil { // the pieces of one shard do not make a block readable
-		r.missing.note(p.container, nil, nil)
+		r.missing.forget(key.container)
 	}
 	defer r.ended()
 	r.mu.Lock()
@@ -264,12 +274,14 @@ func (r *running) failed(p replicaKey, t *task, f *dnpb.OrderFailure) {
 	if lost && t.Encoding != nil {
 		delete(r.verified, heldBy(&t.Step))
 	}
+	isOptional := t.Balances || t.Converts
+	isReplacement := t.Adds() && !isOptional
 	switch {
-	case r.tasks[p] != t:
-	case lost && t.Adds() && !t.Balances && !t.Converts:
+	case r.tasks[key] != t: // the task was given up meanwhile
+	case lost && isReplacement:
 		// The new replica holds every block that living nodes have, so it is no worse than the one it
 		// replaces. It is not sound, so no other replica is removed because of it.
-		r.log.Error().Uint64("container", p.container).EmbedObject(r.view.Status(p.node)).
+		r.log.Error().Uint64("container", key.container).EmbedObject(r.view.Status(key.node)).
 			Str("reason", f.GetReason()).
 			Msg("could not copy all blocks: no living datanode has the missing ones")
 		t.done = true
@@ -277,45 +289,47 @@ func (r *running) failed(p replicaKey, t *task, f *dnpb.OrderFailure) {
 	default:
 		t.lost = f.GetLost()
 		t.reason = f.GetReason()
-		r.giveUp(p, t, r.now())
+		r.giveUp(key, t, r.now())
 		if !lost {
-			r.checkAgain(p, t)
+			r.checkAgain(key, t)
 		}
 	}
 }
 
 // checkAgain repeats the urgent check of a task that was given up, because it is still unknown whether blocks are
 // missing. The caller holds mu.
-func (r *running) checkAgain(p replicaKey, t *task) {
-	if k := t.Check; k != nil && k.Urgent && !r.missing.has(p.container) && r.failures[p].count < hopelessAfter {
-		r.damage.begin([]uint64{p.container}, true, k.Backup)
+func (r *running) checkAgain(key replicaKey, t *task) {
+	isUnanswered := t.isUrgentCheck() && !r.missing.has(key.container)
+	if isUnanswered && r.failures[key].count < hopelessAfter {
+		r.damage.begin([]uint64{key.container}, urgentCheck, t.Check.Backup)
 	}
 }
 
 // giveUp ends a failed task. The delay before the next order doubles. The caller holds mu.
-func (r *running) giveUp(p replicaKey, t *task, now time.Time) {
-	delete(r.tasks, p)
-	f := r.failures[p]
-	f.count = f.count + 1
+func (r *running) giveUp(key replicaKey, t *task, now time.Time) {
+	delete(r.tasks, key)
+	f := r.failures[key]
+	f.count++
 	f.lost = t.lost
 	f.reason = cmp.Or(t.reason, "a copy was not completed")
-	wait := r.cfg.Interval << min(f.count-1, 10)
-	f.until = now.Add(min(wait, max(maxRetryDelay, r.cfg.Interval)))
-	r.failures[p] = f
-	r.damage.note(p, t.Locals)
+	doublings := min(f.count-1, 10) // bounded, so that the shift cannot overflow
+	longestDelay := max(maxRetryDelay, r.cfg.Interval)
+	f.until = now.Add(min(r.cfg.Interval<<doublings, longestDelay))
+	r.failures[key] = f
+	r.damage.note(key, t.Locals) // the bad blocks wait for another order
 }
 
 // retryForNewDamage shortens the delay of a replica whose repairs have failed because other blocks are lost. If very
 // many are lost, om may not know them all, and cannot tell new damage from old.
-func (r *running) retryForNewDamage(p replicaKey, local uint64) {
-	missing := r.missing.of(p.container)
+func (r *running) retryForNewDamage(key replicaKey, local uint64) {
+	missing := r.missing.of(key.container)
 	if len(missing) >= maxBadOrdered || slices.Contains(missing, local) {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if f := r.failures[p]; len(f.lost) > 0 {
-		r.retrySoon(p)
+	if f := r.failures[key]; len(f.lost) > 0 {
+		r.retrySoon(key)
 	}
 }
 
@@ -324,18 +338,19 @@ func (r *running) retryForNewDamage(p replicaKey, local uint64) {
 func (r *running) retryAfterGivingUp() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for p, f := range r.failures {
+	for key, f := range r.failures {
 		if len(f.lost) > 0 {
-			r.retrySoon(p)
+			r.retrySoon(key)
 		}
 	}
 }
 
 // retrySoon treats the last failure of a replica as its first. The caller holds mu.
-func (r *running) retrySoon(p replicaKey) {
-	if f := r.failures[p]; f.count > 1 {
-		f.count, f.until = 1, r.now().Add(r.cfg.Interval)
-		r.failures[p] = f
+func (r *running) retrySoon(key replicaKey) {
+	if f := r.failures[key]; f.count > 1 {
+		f.count = 1
+		f.until = r.now().Add(r.cfg.Interval)
+		r.failures[key] = f
 	}
 }
 
@@ -344,7 +359,8 @@ func (r *running) progress(node string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, t := range r.tasks {
-		if t.Node == node && t.IsHeavy() && !t.done {
+		isCopying := t.IsHeavy() && !t.done
+		if t.Node == node && isCopying {
 			t.progress = r.now()
 		}
 	}
@@ -354,17 +370,17 @@ func (r *running) progress(node string) {
 func (r *running) expire(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for p, t := range r.tasks {
+	for key, t := range r.tasks {
 		died := r.view.Health(t.Node) == fleet.Dead || !r.nodes.Has(t.Node)
 		if !died && now.Sub(t.progress) < r.cfg.Timeout {
 			continue
 		}
 		t.withdraw()
-		r.log.Warn().Uint64("container", p.container).EmbedObject(r.view.Status(t.Node)).
+		r.log.Warn().Uint64("container", key.container).EmbedObject(r.view.Status(t.Node)).
 			Stringer("what", t.Kind).
 			Bool("died", died).Msg("gave up an order")
-		r.giveUp(p, t, now)
-		r.checkAgain(p, t)
+		r.giveUp(key, t, now)
+		r.checkAgain(key, t)
 		defer r.ended() // another node can take the order
 	}
 	maps.DeleteFunc(r.failures, func(_ replicaKey, f failure) bool { return now.Sub(f.until) > failuresKept })
@@ -374,8 +390,8 @@ func (r *running) expire(now time.Time) {
 func (r *running) forget(gone func(heldKey) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	maps.DeleteFunc(r.verified, func(p heldKey, _ contentID) bool { return gone(p) })
-	maps.DeleteFunc(r.partial, func(p heldKey, _ bool) bool { return gone(p) })
+	maps.DeleteFunc(r.verified, func(key heldKey, _ contentID) bool { return gone(key) })
+	maps.DeleteFunc(r.partial, func(key heldKey, _ bool) bool { return gone(key) })
 	maps.DeleteFunc(r.fruitless, func(id uint64, _ bool) bool {
 		return gone(heldKey{replicaKey: replicaKey{container: id}})
 	})
@@ -386,30 +402,30 @@ func (r *running) copied() map[replicaKey]*task {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	done := map[replicaKey]*task{}
-	for p, t := range r.tasks {
+	for key, t := range r.tasks {
 		if t.done {
-			done[p] = t
+			done[key] = t
 		}
 	}
 	return done
 }
 
 // arrived ends a copy or a rebuild whose result was reported.
-func (r *running) arrived(p replicaKey, t *task, report *dnpb.ContainerReport) {
+func (r *running) arrived(key replicaKey, t *task, report *dnpb.ContainerReport) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.tasks, p)
+	delete(r.tasks, key)
 	if !t.lacks {
 		r.verified[heldBy(&t.Step)] = contentOf(report)
 	}
 }
 
 // cameToNothing ends a task that finished without writing a replica or shard, so that its node can take other orders.
-func (r *running) cameToNothing(p replicaKey, t *task) {
+func (r *running) cameToNothing(key replicaKey, t *task) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.giveUp(p, t, r.now())
-	r.fruitless[p.container] = true
+	r.giveUp(key, t, r.now())
+	r.fruitless[key.container] = true
 }
 
 // isFruitless reports whether a task for the container has finished without a result; see cameToNothing.

@@ -15,24 +15,24 @@ import (
 // assessment is the result of one pass over all containers. The next assessment carries some of its fields forward.
 type assessment struct {
 	*tally
-	basis    *survey
-	made     time.Time
-	suspect  map[uint64]time.Time  // time since which a container looks wrong
-	short    map[uint64]time.Time  // time since which a container has too few replicas or shards
-	surplus  map[heldKey]time.Time // time since which a replica or shard can be deleted
-	waiting  map[string]int        // containers that keep a node from going into maintenance
-	doubtful map[uint64]bool       // members may lack acknowledged blocks, see good_copies.go
-	late     map[uint64]bool       // the regular check was due while something else was wrong
-	due      []uint64              // containers whose regular check begins now
-	fence    []uint64              // containers to fence
-	over     []uint64              // containers to forget
-	retired  []uint64              // forgotten containers that a datanode has brought back
-	unread   []uint64              // containers whose buckets have to be looked up
-	work     []planner.Finding
-	checked  map[uint64]bool // containers of work whose members are to be compared with om's list
-	forecast planner.Forecast
-	offers   *planner.Offers // for the balancer
-	unknown  int             // reported containers that the metadata does not have
+	basis       *survey
+	made        time.Time
+	suspect     map[uint64]time.Time  // time since which a container looks wrong
+	short       map[uint64]time.Time  // time since which a container has too few replicas or shards
+	surplus     map[heldKey]time.Time // time since which a replica or shard can be deleted
+	waiting     map[string]int        // containers that keep a node from going into maintenance
+	unconfirmed map[uint64]bool       // members may lack acknowledged blocks, see good_copies.go
+	late        map[uint64]bool       // the regular check was due while something else was wrong
+	due         []uint64              // containers whose regular check begins now
+	fence       []uint64              // containers to fence
+	over        []uint64              // containers to forget
+	retired     []uint64              // forgotten containers that a datanode has brought back
+	unread      []uint64              // containers whose buckets have to be looked up
+	work        []planner.Finding
+	checked     map[uint64]bool // containers of work whose members are to be compared with om's list
+	forecast    planner.Forecast
+	offers      *planner.Offers // for the balancer
+	unknown     int             // reported containers that the metadata does not have
 
 	rebuildable int                 // see noteRebuildable
 	backlogs    map[string]*backlog // by the kinds of ompb.Work
@@ -61,6 +61,7 @@ func (s *survey) assess(withOffers bool) (*assessment, error) {
 func (s *survey) addForecast(a *assessment) {
 	a.forecast = s.cluster.TryRepairs(a.work)
 	for _, f := range a.work {
+		// addStored has already counted the containers for which LacksSpare is true.
 		if a.forecast.Waiting[f.Container.Info.Id] && !s.cluster.LacksSpare(&f.Container, f.Verdict) {
 			a.Encoding.WithoutSpare++
 		}
@@ -72,46 +73,42 @@ func (s *survey) addForecast(a *assessment) {
 
 func (s *survey) newAssessment() *assessment {
 	return &assessment{
-		tally:    newTally(s),
-		basis:    s,
-		made:     s.at,
-		suspect:  map[uint64]time.Time{},
-		short:    map[uint64]time.Time{},
-		surplus:  map[heldKey]time.Time{},
-		waiting:  map[string]int{},
-		late:     map[uint64]bool{},
-		doubtful: map[uint64]bool{},
-		checked:  map[uint64]bool{},
-		offers:   planner.NewOffers(),
-		backlogs: map[string]*backlog{},
+		tally:       newTally(s),
+		basis:       s,
+		made:        s.at,
+		suspect:     map[uint64]time.Time{},
+		short:       map[uint64]time.Time{},
+		surplus:     map[heldKey]time.Time{},
+		waiting:     map[string]int{},
+		late:        map[uint64]bool{},
+		unconfirmed: map[uint64]bool{},
+		checked:     map[uint64]bool{},
+		offers:      planner.NewOffers(),
+		backlogs:    map[string]*backlog{},
 	}
 }
 
 // assessor returns a function that adds a container to an assessment, and to a resultCache unless that is nil.
-func (s *survey) assessor(a *assessment, l *resultCache, withOffers bool) func(*ompb.ContainerInfo, func() bool) {
+func (s *survey) assessor(a *assessment, cache *resultCache, withOffers bool) func(*ompb.ContainerInfo, func() bool) {
 	last := s.last.Load()
 	copies := s.newCopyCount(s, nil, 1) // no datanode was probed, so only closed replicas can confirm each other
 	return func(info *ompb.ContainerInfo, listed func() bool) {
-		s.unsteady = false
-		c := s.describe(info, func() bool { s.unsteady = true; return listed() })
+		s.uncacheable = false
+		c := s.describe(info, func() bool {
+			s.uncacheable = true // the cache does not notice changes of om's list of blocks
+			return listed()
+		})
 		v := evaluation.Evaluate(c)
-		if (last.doubts(info) || s.damage.hasFailedWrite(info.Id)) && !agreed(&c) {
-			a.doubtful[info.Id], s.unsteady = true, true
+		writeMayHaveFailed := last.isUnconfirmed(info) || s.damage.hasFailedWrite(info.Id)
+		if writeMayHaveFailed && !agreed(&c) {
+			a.unconfirmed[info.Id] = true
+			s.uncacheable = true
 		}
-		if sh := a.add(s, &c, v); l != nil {
-			l.note(s, &c, v, sh)
+		counts := a.add(s, &c, v)
+		if cache != nil {
+			cache.note(s, &c, v, counts)
 		}
-		if v.Suspect {
-			a.suspect[info.Id] = since(last.suspect, info.Id, s.at)
-		}
-		if v.Health == evaluation.UnderReplicated {
-			a.short[info.Id] = since(last.short, info.Id, s.at)
-		}
-		for _, action := range v.Actions {
-			if p := subjectOf(info.Id, action); action.Kind == evaluation.Delete || action.Kind == evaluation.Discard {
-				a.surplus[p] = since(last.surplus, p, s.at)
-			}
-		}
+		a.noteSince(last, info.Id, v, s.at)
 		for _, id := range info.Nodes {
 			if s.datanodes[id].State == ompb.EnteringMaintenance && s.holdsBack(c, v, id) {
 				a.waiting[id]++
@@ -120,7 +117,8 @@ func (s *survey) assessor(a *assessment, l *resultCache, withOffers bool) func(*
 		if a.checks(s, c, v, last) {
 			a.checked[info.Id] = true
 		}
-		isChanging := v.Suspect || c.Goal.Converting || c.Arriving+len(c.Rebuilding) > 0
+		isBeingWritten := c.Goal.Converting || c.Arriving+len(c.Rebuilding) > 0
+		isChanging := v.Suspect || isBeingWritten
 		mattersForForecast := isChanging || v.Waits == evaluation.ForDatanodes
 		hasWork := len(v.Actions) > 0 || a.checked[info.Id]
 		if hasWork || mattersForForecast {
@@ -135,16 +133,36 @@ func (s *survey) assessor(a *assessment, l *resultCache, withOffers bool) func(*
 	}
 }
 
+// noteSince records since when a container has been suspect, has had too few copies, or has had a surplus copy.
+func (a *assessment) noteSince(last *assessment, container uint64, v evaluation.Verdict, now time.Time) {
+	if v.Suspect {
+		a.suspect[container] = since(last.suspect, container, now)
+	}
+	if v.Health == evaluation.UnderReplicated {
+		a.short[container] = since(last.short, container, now)
+	}
+	for _, action := range v.Actions {
+		if action.Kind == evaluation.Delete || action.Kind == evaluation.Discard {
+			held := subjectOf(container, action)
+			a.surplus[held] = since(last.surplus, held, now)
+		}
+	}
+}
+
 // noteLookups notes a container that is to be fenced or forgotten, or whose buckets have to be looked up.
 func (a *assessment) noteLookups(s *survey, c *evaluation.Container, v evaluation.Verdict) {
 	info := c.Info
-	if (s.fenceDue(info) || s.onlyKeepsTheDead(info, v) || s.conversionNeedsFence(c, v)) && len(a.fence) < maxFenced {
+	needsEarlyFence := func() bool { return s.onlyKeepsTheDead(info, v) || s.conversionNeedsFence(c, v) }
+	needsFence := s.fenceDue(info) || needsEarlyFence()
+	if needsFence && len(a.fence) < maxFenced {
 		a.fence = append(a.fence, info.Id)
 	}
 	if len(a.over) < maxFenced && s.isOver(c, v) {
 		a.over = append(a.over, info.Id)
 	}
-	if s.mixed && !info.FixedScheme && v.Health != evaluation.Empty && s.wishes.expired(info.Id, s.at) {
+	followsBuckets := !info.FixedScheme && v.Health != evaluation.Empty
+	bucketsMatter := s.mixed && followsBuckets // unless they all want the same scheme
+	if bucketsMatter && s.wishes.expired(info.Id, s.at) {
 		a.unread = append(a.unread, info.Id)
 	}
 }
@@ -162,7 +180,10 @@ func since[K comparable](last map[K]time.Time, key K, now time.Time) time.Time {
 // interval is derived from the container's id, so the work is spread out and a new leader keeps the same schedule.
 func (a *assessment) checks(s *survey, c evaluation.Container, v evaluation.Verdict, last *assessment) bool {
 	id := c.Info.Id
-	if k := s.damage.check(id); c.Incomplete && v.Health == evaluation.Missing && k != nil && k.Backup != nil {
+	pending := s.damage.check(id)
+	readsBackup := pending != nil && pending.Backup != nil
+	isLost := c.Incomplete && v.Health == evaluation.Missing
+	if isLost && readsBackup {
 		return c.Info.State != dnpb.ContainerState_OPEN // a container stays CLOSING while all its members are dead
 	}
 	if c.Info.State < dnpb.ContainerState_CLOSED {
@@ -171,13 +192,18 @@ func (a *assessment) checks(s *survey, c evaluation.Container, v evaluation.Verd
 	if c.Incomplete && v.Health != evaluation.Missing {
 		return true
 	}
-	due := last.late[id] || (!last.made.IsZero() && begins(id, last.made, a.made, s.cfg.CheckInterval))
-	if c.Lacks && !last.made.IsZero() { // the objects with missing blocks may have been deleted
-		due = due || begins(id, last.made, a.made, s.lostBlocksInterval())
+	hasBegun := func(interval time.Duration) bool {
+		return !last.made.IsZero() && begins(id, last.made, a.made, interval)
+	}
+	due := last.late[id] || hasBegun(s.cfg.CheckInterval)
+	if c.Lacks { // the objects with missing blocks may have been deleted
+		due = due || hasBegun(s.lostBlocksInterval())
 	}
 	// A check waits for the repairs, unless the lost blocks hold up the conversion that must replace those repairs.
-	isStuck := c.Lacks && v.Waits == evaluation.ForRepair && s.cluster.LacksSpare(&c, v)
-	if (v.Health != evaluation.Healthy || len(v.Actions) > 0) && !isStuck {
+	lossBlocksConversion := c.Lacks && v.Waits == evaluation.ForRepair
+	isStuck := lossBlocksConversion && s.cluster.LacksSpare(&c, v)
+	needsRepair := v.Health != evaluation.Healthy || len(v.Actions) > 0
+	if needsRepair && !isStuck {
 		if due {
 			a.late[id] = true
 		}
@@ -200,7 +226,8 @@ func nextInterval(container uint64, at time.Time, interval time.Duration) int64 
 	h := fnv.New64a()
 	_, _ = h.Write(table.U64(container)) // never fails
 	shift := int64(h.Sum64() % uint64(interval))
-	return ((at.UnixNano()+shift)/int64(interval)+1)*int64(interval) - shift
+	current := (at.UnixNano() + shift) / int64(interval)
+	return (current+1)*int64(interval) - shift
 }
 
 // lostBlocksInterval returns how often a container with missing blocks is checked. Its copies do not count until a

@@ -63,23 +63,32 @@ func (m *Manager) balancing() *balancer {
 const balanceAgain = 5 * time.Minute
 
 // balanceIfDue starts the balancer if some datanodes are nearly full while others are much emptier. Adding one disk to
-// a full store does not help by itself, because a stripe needs room on several disks. With Config.AlwaysBalance, the
+// a full store does not help by itself, because a stripe needs space on several disks. With Config.AlwaysBalance, the
 // difference alone is enough, unless an administrator has stopped the balancer and no disk has been added since.
 // A running balancer ends its pause for a full datanode, or if the capacity has changed.
 func (s *survey) balanceIfDue() {
 	capacity := s.cluster.Capacity()
 	full := s.cluster.AnyBackfillFull()
 	resized := capacity != s.balancedCapacity
-	wanted := full || (s.cfg.AlwaysBalance && (capacity > s.balancedCapacity || !s.balancerHeld.Load()))
-	due := wanted && (resized || s.at.Sub(s.balancedAt) >= balanceAgain)
-	if !due || !s.ready || s.stopped.Load() || !s.cluster.IsUneven(s.cfg.BalancerThreshold/100) {
+	isHeld := s.balancerHeld.Load() && capacity <= s.balancedCapacity
+	isRoutine := s.cfg.AlwaysBalance && !isHeld
+	wanted := full || isRoutine
+	due := resized || s.at.Sub(s.balancedAt) >= balanceAgain
+	if !wanted || !due {
+		return
+	}
+	mayMoveData := s.ready && !s.stopped.Load()
+	if !mayMoveData || !s.cluster.IsUneven(s.cfg.BalancerThreshold/100) {
 		return
 	}
 	s.balancedCapacity = capacity
 	s.balancedAt = s.at
 	if s.startBalancer(nil) == nil { // an error means that the balancer is already running
 		s.log.Info().Msg("container balancer started, because some datanodes are much fuller than others")
-	} else if b := s.balancing(); b != nil && (full || resized) {
+		return
+	}
+	cannotWait := full || resized
+	if b := s.balancing(); b != nil && cannotWait {
 		b.endPause()
 	}
 }

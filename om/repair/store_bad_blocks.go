@@ -35,13 +35,14 @@ func (m *Manager) SaveBadBlocks(ctx context.Context) error {
 		return err
 	}
 	defer m.storedBad.mu.Unlock()
-	stored, bad := m.storedBad.rows, m.running.badBlocks()
+	stored := m.storedBad.rows
+	bad := m.running.badBlocks()
 	either := maps.Clone(stored)
 	maps.Copy(either, bad)
 	for _, at := range inOrder(either) {
 		locals := bad[at]
 		if len(locals) > 0 && containsAll(stored[at], locals) {
-			continue
+			continue // the row may also list repaired blocks, which does no harm
 		}
 		row := &ompb.SetBadBlocks{Container: at.container, Node: at.node, Locals: locals}
 		if _, err := m.propose(ctx, ompb.New(row)); err != nil {

@@ -76,7 +76,8 @@ func (c *Container) AllMayLackBlocks() bool {
 func (c *Container) DomainsWithout(node string) []fleet.FailureDomain {
 	domains := make([]fleet.FailureDomain, 0, len(c.Replicas)+len(c.Shards)+1) // callers add one
 	for _, r := range c.Replicas {
-		if r.Member && r.Node.Health != fleet.Dead && r.Node.ID != node {
+		isLivingMember := r.Member && r.Node.Health != fleet.Dead
+		if isLivingMember && r.Node.ID != node {
 			domains = append(domains, r.Node.Domain)
 		}
 	}

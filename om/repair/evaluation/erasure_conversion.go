@@ -22,7 +22,7 @@ type Goal struct {
 	Raise   bool        // one replica is not enough
 
 	Unreported bool // a datanode has not reported yet
-	Fits       bool // enough datanodes in enough failure domains have room for it
+	Fits       bool // enough datanodes in enough failure domains have space for it
 	Young      bool // the container was closed too recently to be converted
 	Converting bool // orders to convert it are running
 }
@@ -52,6 +52,7 @@ func (c *Container) Size() (bytes, blocks uint64) {
 	for _, sh := range c.Shards {
 		add(sh.Report)
 	}
+	// With 4 data shards, each shard holds a quarter of every block.
 	return bytes * uint64(max(c.Scheme().Data, 1)), blocks
 }
 
@@ -77,37 +78,45 @@ func (c *Container) Begun(s ompb.Scheme) bool {
 	return slices.ContainsFunc(c.Strays, func(sh Shard) bool { return sh.of(s.Encoding()) && sh.usable() })
 }
 
-// differs reports whether the container is to be converted. Nothing is ever deleted from a preserved one, so it is
-// never converted.
-func (j *evaluator) differs() bool { return !j.Info.Preserved && j.Goal.Scheme != j.Scheme() }
+// needsConversion reports whether the container is to be converted. Nothing is ever deleted from a preserved one,
+// so it is never converted.
+func (j *evaluator) needsConversion() bool { return !j.Info.Preserved && j.Goal.Scheme != j.Scheme() }
 
 // convert adds the actions that bring a container to its goal and that remove the leftovers of earlier conversions and
 // moves. It runs after the health and the repairs have been decided.
 func (j *evaluator) convert() {
 	j.Wanted = j.Scheme()
-	if j.differs() {
+	if j.needsConversion() {
 		j.Wanted = j.Goal.Scheme
 	}
 	if j.Info.State < dnpb.ContainerState_CLOSED {
-		if _, blocks := j.Size(); blocks > 0 && j.differs() {
+		if _, blocks := j.Size(); blocks > 0 && j.needsConversion() {
 			j.Waits = ForClose
 		}
 		return
 	}
-	if j.Health != Empty && (j.differs() || (j.Goal.Unknown && j.Info.Encoding == nil)) {
+	mayNeedEncoding := j.Goal.Unknown && j.Info.Encoding == nil
+	mayNeedConversion := j.needsConversion() || mayNeedEncoding
+	if j.Health != Empty && mayNeedConversion {
 		j.Waits = ForTurn
 	}
-	if j.has(Switch) || j.switchOver() || (j.Goal.Unknown && j.Health != Empty) {
+	if j.has(Switch) || j.switchOver() {
 		return
+	}
+	if j.Goal.Unknown && j.Health != Empty {
+		return // what looks like a leftover may be of the wanted scheme
 	}
 	j.removeOld()
 	if j.Health == Empty {
 		return
 	}
-	if j.differs() {
-		j.Waits = j.begin()
+	if j.needsConversion() {
+		j.Waits = j.beginConversion()
 	}
-	if j.Goal.Raise && j.Factor == 1 && j.Waits == "" && !j.Goal.Unreported { // one replica becomes three
+	needsMoreReplicas := j.Goal.Raise && j.Factor == 1
+	waitsForNothing := j.Waits == "" && !j.Goal.Unreported
+	if needsMoreReplicas && waitsForNothing {
+		// A Switch without an encoding sets the replication factor to three. Later rounds make the copies.
 		j.Actions = []Action{{Kind: Switch, Nodes: j.Info.Nodes}}
 	}
 }
@@ -116,15 +125,16 @@ func (j *evaluator) has(k Kind) bool {
 	return slices.ContainsFunc(j.Actions, func(a Action) bool { return a.Kind == k })
 }
 
-// begin starts or continues a conversion if it can. It returns what the container waits for.
-func (j *evaluator) begin() Wait {
+// beginConversion starts or continues a conversion if it can. It returns what the container waits for.
+func (j *evaluator) beginConversion() Wait {
 	switch {
-	case j.Goal.Unreported || j.Goal.Converting || j.Goal.Young:
+	case j.Goal.Unreported, j.Goal.Converting, j.Goal.Young:
 		return ForTurn
 	case !j.convertible(j.Info.Fenced):
-		j.NeedsFence = j.convertible(true) && (j.Goal.Fits || j.Begun(j.Wanted))
+		const afterFence = true
+		j.NeedsFence = j.convertible(afterFence) && j.hasTargets()
 		return ForRepair
-	case !j.Goal.Fits && !j.Begun(j.Wanted):
+	case !j.hasTargets():
 		return ForDatanodes
 	case j.Wanted.Shards() == 0:
 		j.decode()
@@ -136,6 +146,9 @@ func (j *evaluator) begin() Wait {
 	return ForTurn
 }
 
+// hasTargets reports whether datanodes can take the wanted scheme, or have already begun to.
+func (j *evaluator) hasTargets() bool { return j.Goal.Fits || j.Begun(j.Wanted) }
+
 // convertible reports whether the container is fit to be the source of a conversion. No block may be missing. A
 // replicated container must be healthy and idle. An encoded container only needs enough shards to be read,
 // because another scheme may be the only remedy if no datanode can take a lost shard. Before the fence, however, at
@@ -145,7 +158,7 @@ func (j *evaluator) convertible(fenced bool) bool {
 		return false
 	}
 	if j.Info.InBackup() {
-		return j.fetches()
+		return j.canFetch()
 	}
 	if j.Info.Encoding != nil && fenced { // a shard on a read-only disk is not sound, but can be a source
 		isSource := func(sh Shard) bool { return sh.readable() && sh.Node.Health == fleet.Healthy }
@@ -154,16 +167,20 @@ func (j *evaluator) convertible(fenced bool) bool {
 	if j.Info.Encoding != nil {
 		return count(j.Shards, Shard.Sound) >= max(j.Scheme().Data, len(j.Shards)-1)
 	}
-	return j.Health == Healthy && !j.Suspect && !j.Checking && j.Arriving == 0 && !j.has(Remove) &&
-		!slices.ContainsFunc(j.members, func(r Replica) bool { return r.Busy })
+	if j.Health != Healthy || j.Suspect {
+		return false
+	}
+	replicaSetChanges := j.Arriving > 0 || j.has(Remove)
+	isBusy := j.Checking || slices.ContainsFunc(j.members, func(r Replica) bool { return r.Busy })
+	return !replicaSetChanges && !isBusy
 }
 
 // decode orders the copies that turn an encoded container into replicas. Existing replicas are completed first.
 func (j *evaluator) decode() {
 	need := j.Factor - len(j.decoded()) - j.Arriving
 	for _, r := range j.others {
-		if need > 0 && !r.Verified && !r.Busy && !r.RepairFailed && r.Node.inService() &&
-			r.Node.Health == fleet.Healthy {
+		awaitsCompletion := !r.Verified && r.takesCopy()
+		if need > 0 && awaitsCompletion {
 			j.do(Action{Kind: Copy, Node: r.Node.ID})
 			need--
 		}
@@ -176,7 +193,8 @@ func (j *evaluator) decode() {
 // decoded returns the nodes with a replica of an encoded container that was compared with om's list.
 func (j *evaluator) decoded() (nodes []string) {
 	for _, r := range j.others {
-		if r.Verified && j.isSound(r) && r.Node.inService() {
+		isComplete := r.Verified && j.isSound(r)
+		if isComplete && r.Node.inService() {
 			nodes = append(nodes, r.Node.ID)
 		}
 	}
@@ -184,16 +202,23 @@ func (j *evaluator) decoded() (nodes []string) {
 }
 
 // Done reports whether a stray shard is ready to become a member.
-func (sh Shard) Done() bool { return sh.usable() && sh.Sound() && sh.Compared && !sh.Busy }
+func (sh Shard) Done() bool {
+	isIntact := sh.usable() && sh.Sound()
+	isFinished := sh.Compared && !sh.Busy
+	return isIntact && isFinished
+}
 
 // strayNodes returns, for each shard number of an encoding, a node that holds the shard as a stray satisfying f, or ""
 // if there is none. No node appears twice. n is the number of nodes found.
 func (j *evaluator) strayNodes(e *commonpb.Encoding, f func(Shard) bool) (nodes []string, n int) {
 	nodes = make([]string, ompb.SchemeOf(e).Shards())
-	for _, first := range []bool{true, false} { // finished shards are preferred
+	for _, wantDone := range []bool{true, false} { // finished shards are preferred
 		for _, sh := range j.Strays {
-			if sh.of(e) && f(sh) && sh.Done() == first && nodes[sh.Number] == "" &&
-				!slices.Contains(nodes, sh.Node.ID) {
+			matches := sh.of(e) && f(sh)
+			if !matches || sh.Done() != wantDone {
+				continue
+			}
+			if nodes[sh.Number] == "" && !slices.Contains(nodes, sh.Node.ID) {
 				nodes[sh.Number] = sh.Node.ID
 				n++
 			}
@@ -205,33 +230,56 @@ func (j *evaluator) strayNodes(e *commonpb.Encoding, f func(Shard) bool) (nodes 
 // switchOver decides whether other shards or replicas replace the container's members. They do when a conversion is
 // complete, or when they are readable and the members are not, as happens after om was restored from a backup.
 func (j *evaluator) switchOver() bool {
-	to := func(e *commonpb.Encoding, nodes []string) bool {
-		j.Actions = []Action{{Kind: Switch, Encoding: e, Nodes: nodes}}
-		return true
-	}
 	if j.Health == Empty {
 		return false
 	}
-	if e := j.Wanted.Encoding(); j.differs() && !j.Goal.Unreported {
-		if nodes, n := j.strayNodes(e, Shard.Done); e != nil && n == len(nodes) {
-			return to(e, nodes)
-		}
-		if nodes := j.decoded(); e == nil && len(nodes) >= j.Factor {
-			return to(nil, nodes)
-		}
+	action, found := j.switchAfterConversion()
+	if !found {
+		action, found = j.switchToReadable()
 	}
-	if j.Health != Missing && j.Health != Unhealthy && (j.Info.Encoding != nil || !j.Lacks) {
-		return false
+	if found {
+		j.Actions = []Action{action} // the other actions were about the old members
 	}
+	return found
+}
+
+// switchAfterConversion returns the Switch to the new shards or replicas of a conversion, if all are complete.
+func (j *evaluator) switchAfterConversion() (_ Action, found bool) {
+	if !j.needsConversion() || j.Goal.Unreported {
+		return Action{}, false
+	}
+	encoding := j.Wanted.Encoding()
+	if encoding == nil {
+		nodes := j.decoded()
+		return Action{Kind: Switch, Nodes: nodes}, len(nodes) >= j.Factor
+	}
+	nodes, finished := j.strayNodes(encoding, Shard.Done)
+	return Action{Kind: Switch, Encoding: encoding, Nodes: nodes}, finished == len(nodes)
+}
+
+// switchToReadable returns the Switch to shards of another scheme, or to old replicas, if they can be read and the
+// container's members cannot.
+func (j *evaluator) switchToReadable() (_ Action, found bool) {
+	isUnreadable := j.Health == Missing || j.Health == Unhealthy
+	replicasLackBlocks := j.Info.Encoding == nil && j.Lacks
+	if !isUnreadable && !replicasLackBlocks {
+		return Action{}, false
+	}
+	lacksOnlySomeBlocks := j.Lacks && j.Health != Missing
 	for _, sh := range j.Strays {
-		nodes, n := j.strayNodes(sh.Encoding, func(o Shard) bool { return o.Sound() && !o.Busy })
-		if !sh.of(j.Info.Encoding) && sh.Sound() && n >= int(sh.Encoding.GetData()) &&
-			(!j.Lacks || j.Health == Missing || sh.Report.Blocks > j.mostBlocks()) {
-			return to(sh.Encoding, nodes)
+		if sh.of(j.Info.Encoding) || !sh.Sound() {
+			continue
+		}
+		if lacksOnlySomeBlocks && sh.Report.Blocks <= j.mostBlocks() {
+			continue // the stray has no more blocks than the members
+		}
+		nodes, readable := j.strayNodes(sh.Encoding, func(o Shard) bool { return o.Sound() && !o.Busy })
+		if readable >= int(sh.Encoding.GetData()) {
+			return Action{Kind: Switch, Encoding: sh.Encoding, Nodes: nodes}, true
 		}
 	}
 	nodes := j.oldReplicas()
-	return j.Info.Encoding != nil && len(nodes) > 0 && to(nil, nodes)
+	return Action{Kind: Switch, Nodes: nodes}, j.Info.Encoding != nil && len(nodes) > 0
 }
 
 func (j *evaluator) mostBlocks() uint64 {
@@ -244,10 +292,14 @@ func (j *evaluator) mostBlocks() uint64 {
 // backup from which om was restored.
 func (j *evaluator) oldReplicas() (nodes []string) {
 	for _, r := range j.others {
+		if r.condition() != present || r.Busy {
+			continue
+		}
 		agrees := slices.ContainsFunc(j.others, func(o Replica) bool {
 			return o.Node.ID != r.Node.ID && o.Report.Content == r.Report.Content
 		})
-		if r.condition() == present && !r.Busy && r.Report.Blocks > 0 && (r.Report.Blocks >= j.mostBlocks() || agrees) {
+		isComplete := r.Report.Blocks >= j.mostBlocks() || agrees
+		if r.Report.Blocks > 0 && isComplete {
 			nodes = append(nodes, r.Node.ID)
 		}
 	}
@@ -256,41 +308,57 @@ func (j *evaluator) oldReplicas() (nodes []string) {
 
 // removeOld deletes stray shards, and the replicas of an encoded container, unless a conversion needs them.
 func (j *evaluator) removeOld() {
-	if j.Info.Preserved || !j.proven() {
+	if j.Info.Preserved || !j.isProvenComplete() {
 		return
 	}
-	converts := j.differs() && j.Health != Empty
+	converts := j.needsConversion() && j.Health != Empty
 	for _, sh := range j.Strays {
-		waits := j.Health == Empty && sh.Report.Quarantined > 0 // removed by the datanode after the quarantine
-		isNeeded := (converts && sh.of(j.Wanted.Encoding())) || j.replacesLeavingMember(sh)
-		if sh.Node.inService() && sh.readable() && !waits && !isNeeded {
+		if j.Health == Empty && sh.Report.Quarantined > 0 {
+			continue // the datanode removes the shard after the quarantine
+		}
+		isOfNewScheme := converts && sh.of(j.Wanted.Encoding())
+		if isOfNewScheme || j.replacesLeavingMember(sh) {
+			continue
+		}
+		if sh.Node.inService() && sh.readable() {
 			j.do(Action{Kind: Discard, Node: sh.Node.ID, Shard: sh.Number, Encoding: sh.Encoding})
 		}
 	}
+	convertsToReplicas := converts && j.Wanted.Shards() == 0
+	if j.Info.Encoding == nil || convertsToReplicas {
+		return
+	}
 	for _, r := range j.others {
-		if j.Info.Encoding != nil && r.Node.inService() && !(converts && j.Wanted.Shards() == 0) {
+		if r.Node.inService() {
 			j.do(Action{Kind: Delete, Node: r.Node.ID})
 		}
 	}
 }
 
-// replacesLeavingMember reports whether a stray can take the place of a member that is being decommissioned.
+// replacesLeavingMember reports whether a stray can replace the shard on a node that is being decommissioned.
 func (j *evaluator) replacesLeavingMember(stray Shard) bool {
 	isSameShard := func(member Shard) bool { return member.ID() == stray.ID() && member.Node.leaving() }
 	return slices.ContainsFunc(j.Shards, isSameShard) && !slices.Contains(j.Info.Nodes, stray.Node.ID)
 }
 
-// proven reports whether the members certainly have all blocks, with full redundancy. The shard of a member that is
-// being decommissioned counts, because the space of an old shard may be just what its move waits for.
-func (j *evaluator) proven() bool {
+// isProvenComplete reports whether the members certainly have all blocks, with full redundancy. The shard on a node
+// that is being decommissioned counts, because the space of an old shard may be just what its move waits for.
+func (j *evaluator) isProvenComplete() bool {
 	if j.Health == Empty {
+		// Before the fence, a slow writer may still commit a block. For encoded containers, see dropEncoding.
 		return j.Info.Fenced && j.Info.Encoding == nil
 	}
 	isComplete := j.sound >= max(j.Factor, 1)
 	if j.Info.Encoding != nil {
-		counts := func(sh Shard) bool { return j.isSound(sh.Replica) && (sh.Node.inService() || sh.Node.leaving()) }
+		counts := func(sh Shard) bool {
+			isAvailable := sh.Node.inService() || sh.Node.leaving()
+			return isAvailable && j.isSound(sh.Replica)
+		}
 		isComplete = count(j.Shards, counts) == len(j.Shards)
 	}
+	if !isComplete || j.Incomplete {
+		return false
+	}
 	isUncompared := func(r Replica) bool { return r.condition() == present && !r.Compared }
-	return isComplete && !j.Incomplete && !slices.ContainsFunc(j.members, isUncompared)
+	return !slices.ContainsFunc(j.members, isUncompared)
 }

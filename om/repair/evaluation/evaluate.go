@@ -4,6 +4,7 @@
 //
 // Terms:
 //
+//   - A member is a replica or shard whose node the container's row in the metadata names.
 //   - A replica is present if its node is not dead and reports it CLOSED or QUASI_CLOSED.
 //   - A replica is sound if its node is healthy, it is CLOSED, and either all present replicas (at
 //     least two) have the same content, or it was reconciled with om's list and has not changed
@@ -15,6 +16,8 @@
 package evaluation
 
 import (
+	"slices"
+
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
@@ -51,6 +54,22 @@ func (r Replica) condition() condition {
 	return unclosed
 }
 
+// is reports whether the replica is in one of the conditions.
+func (r Replica) is(conditions ...condition) bool { return slices.Contains(conditions, r.condition()) }
+
+// takesCopy reports whether the node of an old replica can get an order to complete that replica now.
+func (r Replica) takesCopy() bool {
+	takesOrder := !r.Busy && !r.RepairFailed
+	return takesOrder && r.Node.Works()
+}
+
+func sameContent(a, b *dnpb.ContainerReport) bool {
+	return a.Content == b.Content && a.Blocks == b.Blocks
+}
+
+// Works reports whether the node is healthy and in service.
+func (n Node) Works() bool { return n.Health == fleet.Healthy && n.inService() }
+
 func (n Node) inService() bool { return n.State == ompb.InService }
 
 func (n Node) maintained() bool {
@@ -65,12 +84,12 @@ func (n Node) leaving() bool {
 type evaluator struct {
 	*Container
 	Verdict
-	same    bool // all present replicas, at least two, have the same content
-	alone   bool // there is only one present replica
-	members []Replica
-	others  []Replica // living nodes that report the container without being members
-	sources int       // living nodes that report the container, members or not
-	blocks  bool      // at least one of the sources has blocks
+	allAgree  bool // all present replicas, at least two, have the same content
+	alone     bool // there is only one present replica
+	members   []Replica
+	others    []Replica // living nodes that report the container without being members
+	sources   int       // living nodes that report the container, members or not
+	hasBlocks bool      // at least one of the sources has blocks
 
 	sound         int // members in service
 	present       int // members in service, without those being repaired
@@ -91,6 +110,7 @@ func Evaluate(c Container) Verdict {
 	default:
 		j.evaluateClosed()
 	}
+	// A read needs one replica, or as many shards as there are data shards.
 	j.Spare = j.present - max(c.Scheme().Data, 1)
 	j.convert()
 	return j.Verdict
@@ -98,6 +118,8 @@ func Evaluate(c Container) Verdict {
 
 func (j *evaluator) do(a Action) { j.Actions = append(j.Actions, a) }
 
+// countReplicas sorts the replicas and shards into members and others, compares the contents of the members, and fills
+// in the evaluator's counts.
 func (j *evaluator) countReplicas() {
 	agree := true
 	compared := 0
@@ -108,41 +130,42 @@ func (j *evaluator) countReplicas() {
 	}
 	j.members = make([]Replica, 0, len(all))
 	for _, r := range all {
-		at := r.condition()
+		cond := r.condition()
 		if r.Member {
 			j.members = append(j.members, r)
-		} else if at != dead && r.Report != nil {
+		} else if cond != dead && r.Report != nil {
 			j.others = append(j.others, r)
 		}
-		if at == dead || r.Report == nil {
+		if cond == dead || r.Report == nil {
 			continue
 		}
 		j.sources++
-		j.blocks = j.blocks || r.Report.Blocks > 0
-		if at == present && r.Member {
+		j.hasBlocks = j.hasBlocks || r.Report.Blocks > 0
+		if cond == present && r.Member {
 			if first == nil {
 				first = r.Report
 			}
 			compared++
-			agree = agree && r.Report.Content == first.Content && r.Report.Blocks == first.Blocks
+			agree = agree && sameContent(r.Report, first)
 		}
 	}
-	j.same = agree && compared > 1
+	j.allAgree = agree && compared > 1
 	j.alone = compared == 1
 	for _, r := range j.members {
 		j.count(r)
 	}
 }
 
+// count adds a member of the replica set to the counts of redundancy.
 func (j *evaluator) count(r Replica) {
-	at := r.condition()
 	switch {
 	case r.Node.maintained():
-		if at == present || at == dead || at == unsure {
+		if r.is(present, dead, unsure) { // a node in maintenance may be off, and is expected back
 			j.inMaintenance++
 		}
 	case !r.Node.inService():
-	case at == present, at == unclosed, at == unsure:
+	// The node is leaving, so its replica has to be replaced.
+	case r.is(present, unclosed, unsure):
 		j.present++
 		if j.isSound(r) {
 			j.sound++
@@ -152,73 +175,76 @@ func (j *evaluator) count(r Replica) {
 	}
 }
 
+// isSound reports whether a replica can be relied on: it is closed, on a healthy node, and its content is confirmed by
+// the other replicas or by a comparison with om's list of blocks.
 func (j *evaluator) isSound(r Replica) bool {
-	return r.condition() == present && r.Node.Health == fleet.Healthy &&
-		r.Report.State == dnpb.ContainerState_CLOSED && (j.same || r.Verified)
+	if r.condition() != present || r.Node.Health != fleet.Healthy {
+		return false
+	}
+	isConfirmed := j.allAgree || r.Verified
+	return isConfirmed && r.Report.State == dnpb.ContainerState_CLOSED
 }
 
 // repairable reports whether the replica can be repaired in place.
 func (j *evaluator) repairable(r Replica) bool {
-	at := r.condition()
-	return (at == damaged || at == lacking) && !r.RepairFailed && r.Node.Health == fleet.Healthy && !r.Node.leaving()
+	isWorthTrying := r.is(damaged, lacking) && !r.RepairFailed
+	nodeStays := r.Node.Health == fleet.Healthy && !r.Node.leaving()
+	return isWorthTrying && nodeStays
 }
 
 // evaluateOpen closes an open container if a member has lost it, because only closed containers can be repaired.
 // Package blocks handles containers that are closing.
 func (j *evaluator) evaluateOpen() {
-	lost := j.Incomplete
-	away := 0
+	hasData := j.hasBlocks || j.Listed
+	seemsLost := false
+	deadMembers := 0
 	for _, r := range j.members {
 		switch r.condition() {
 		case lacking:
-			lost = lost || j.blocks || j.Listed
+			seemsLost = seemsLost || hasData // a datanode has no replica before the first write
 		case damaged:
-			lost = true
+			seemsLost = true
 		case dead:
-			away++
+			deadMembers++
 		}
 	}
-	if away == len(j.members) && j.sources == 0 && j.Listed {
+	hasNoHolder := deadMembers == len(j.members) && j.sources == 0
+	if hasNoHolder && j.Listed {
 		j.Health = Missing
 	}
-	j.LostWhileOpen = j.Listed && (away > 0 || j.Incomplete || (lost && j.Settled))
-	if (lost || away > 0) && j.Info.State == dnpb.ContainerState_OPEN {
+	isCertainlyLost := deadMembers > 0 || j.Incomplete
+	if !seemsLost && !isCertainlyLost {
+		return
+	}
+	isConfirmed := isCertainlyLost || j.Settled // a report may only be late
+	j.LostWhileOpen = j.Listed && isConfirmed
+	if j.Info.State == dnpb.ContainerState_OPEN {
 		j.Suspect = true
-		if j.Settled || away > 0 || j.Incomplete {
+		if isConfirmed {
 			j.do(Action{Kind: Close})
 		}
 	}
 }
 
 // evaluateEmpty handles containers without blocks. Nothing has to be copied, so a node that leaves is
-// only removed from the replica set. Unless the container is fenced, a dead node may still have a
-// block that a writer will commit. After the fence, datanodes quarantine what they have. A preserved
-// container is never fenced, so an administrator's word is enough there. Its replicas are never deleted.
+// only removed from the replica set.
 func (j *evaluator) evaluateEmpty() {
 	j.Actions = nil
 	kept := 0
-	awaitsFence := !j.Info.Fenced && !j.Info.Preserved
 	var going []string
 	for _, r := range j.members {
-		switch {
-		case r.Node.leaving() && r.condition() != unsure && (r.condition() != dead || !awaitsFence),
-			r.condition() == dead && !r.Node.maintained() && j.Info.Fenced:
+		if j.mayLeaveEmpty(r) {
 			going = append(going, r.Node.ID)
-		default:
+		} else {
 			kept++
 		}
-		order := Action{Node: r.Node.ID}
-		switch at := r.condition(); {
-		case at == unclosed:
-			order.Kind = Close
-		case (at == present || at == damaged) && r.Report.Blocks > 0 && !r.Verified && r.Node.inService():
-			order.Kind = Repair
-		default:
-			continue
-		}
-		j.Suspect = true
-		if j.Settled && !r.Busy {
-			j.do(order)
+		hasUnlistedBlocks := r.is(present, damaged) && r.Report.Blocks > 0
+		needsComparison := !r.Verified && r.Node.inService()
+		switch {
+		case r.is(unclosed):
+			j.orderWhenSettled(Close, r)
+		case hasUnlistedBlocks && needsComparison:
+			j.orderWhenSettled(Repair, r) // after the fence, this quarantines the blocks
 		}
 	}
 	for _, id := range going {
@@ -226,11 +252,36 @@ func (j *evaluator) evaluateEmpty() {
 			j.do(Action{Kind: Remove, Node: id})
 			continue
 		}
-		j.do(Action{Kind: Adopt, Node: id})
+		j.do(Action{Kind: Adopt, Node: id}) // a replica set is never empty, so its last node is exchanged
 		kept++
 	}
 	if j.Info.Fenced {
 		j.removeSurplus()
+	}
+}
+
+// mayLeaveEmpty reports whether a node can be removed from the replica set of an empty container.
+func (j *evaluator) mayLeaveEmpty(r Replica) bool {
+	switch r.condition() {
+	case unsure:
+		return false
+	case dead:
+		// Before the fence, a dead node may have a block that a writer will commit. A preserved container is never
+		// fenced, so an administrator's decommissioning is enough there.
+		if j.Info.Fenced {
+			return !r.Node.maintained()
+		}
+		return j.Info.Preserved && r.Node.leaving()
+	}
+	return r.Node.leaving()
+}
+
+// orderWhenSettled marks the container as suspect. The replica gets its order only when that has lasted for a while,
+// because a report may just be late.
+func (j *evaluator) orderWhenSettled(kind Kind, r Replica) {
+	j.Suspect = true
+	if j.Settled && !r.Busy {
+		j.do(Action{Kind: kind, Node: r.Node.ID})
 	}
 }
 

@@ -27,8 +27,8 @@ func (sh Shard) of(e *commonpb.Encoding) bool {
 // readable reports whether a living datanode holds the shard, perhaps with some bad bytes.
 func (sh Shard) readable() bool { return sh.Report != nil && sh.condition() != dead }
 
-// counts reports whether the shard is present, or may be.
-func (sh Shard) counts() bool { return sh.condition() >= unclosed || sh.condition() == unsure }
+// mayBeIntact reports whether the shard is present, or may be.
+func (sh Shard) mayBeIntact() bool { return sh.is(present, unclosed, unsure) }
 
 // Sound reports whether a healthy datanode holds the shard, without damage.
 func (sh Shard) Sound() bool { return sh.condition() == present && sh.Node.Health == fleet.Healthy }
@@ -70,34 +70,42 @@ func (c *Container) ShardsElsewhere() int {
 // evaluateEncoded keeps the shards of a closed container complete.
 func (j *evaluator) evaluateEncoded() {
 	need := j.Scheme().Data
-	if !j.Listed && (j.OnlyListedBlocksCount() || count(j.Shards, Shard.hasBlocks) < need) {
-		j.Health = Empty // living members have no readable block that a slow writer could still commit
+	// A slow writer may still commit a block that om does not list, if enough shards have it.
+	mayGetCommit := !j.OnlyListedBlocksCount() && count(j.Shards, Shard.hasBlocks) >= need
+	if !j.Listed && !mayGetCommit {
+		j.Health = Empty
 		j.dropEncoding()
 		return
 	}
 	j.Degraded = slices.ContainsFunc(j.Shards, func(sh Shard) bool {
-		return !sh.counts() && (sh.condition() != dead || !sh.Node.maintained())
+		isOffForMaintenance := sh.is(dead) && sh.Node.maintained()
+		return !sh.mayBeIntact() && !isOffForMaintenance
 	})
 	switch {
-	case j.distinct(func(sh Shard) bool { return sh.readable() || sh.counts() }) < need:
+	case j.distinct(func(sh Shard) bool { return sh.readable() || sh.mayBeIntact() }) < need:
 		j.Health = Missing
 		j.Degraded = true
-	case j.distinct(Shard.counts) < need:
+	case j.distinct(Shard.mayBeIntact) < need:
 		j.Health = Unhealthy
-	case len(j.misfits()) > 0:
+	case len(j.shardsToRebuild()) > 0:
 		j.Health = UnderReplicated
 	default:
 		j.Health = Healthy
 	}
 	if j.distinct(Shard.readable) < need {
-		return
+		return // too few sources for any rebuild
 	}
-	for _, sh := range j.misfits() {
+	for _, sh := range j.shardsToRebuild() {
 		j.rebuild(sh)
 	}
 	j.closeShards()
-	j.compare(!j.same && !j.alone, len(j.Strays)+len(j.others) > 0)
-	if j.Health == Healthy && j.complete() && len(j.Rebuilding) == 0 && j.exposed() {
+	contentsDiffer := !j.allAgree && !j.alone
+	hasLeftovers := len(j.Strays)+len(j.others) > 0 // they are deleted only after a comparison
+	j.compare(toCompare{unverified: contentsDiffer, neverCompared: hasLeftovers})
+	if j.Health != Healthy || len(j.Rebuilding) > 0 {
+		return
+	}
+	if j.complete() && j.exposed() {
 		j.Health = MisReplicated
 		j.do(Action{Kind: Rebuild, Safer: true})
 	}
@@ -109,19 +117,15 @@ func (sh Shard) hasBlocks() bool { return sh.readable() && sh.Report.Blocks > 0 
 // a node need not wait for the fence, although the container keeps its members until then if dead members may hold a
 // block.
 func (sh Shard) MayLeave() bool {
-	at := sh.condition()
-	return sh.Node.leaving() && (at == lacking || at == present) && !sh.hasBlocks()
+	isKnownEmpty := sh.is(lacking, present) && !sh.hasBlocks()
+	return sh.Node.leaving() && isKnownEmpty
 }
 
 // closeShards closes the shards of members that were offline when the container was closed.
 func (j *evaluator) closeShards() {
 	for _, sh := range j.Shards {
-		if sh.condition() != unclosed {
-			continue
-		}
-		j.Suspect = true
-		if j.Settled && !sh.Busy {
-			j.do(Action{Kind: Close, Node: sh.Node.ID})
+		if sh.is(unclosed) {
+			j.orderWhenSettled(Close, sh.Replica)
 		}
 	}
 }
@@ -131,25 +135,28 @@ func (j *evaluator) complete() bool {
 	return len(j.Shards) > 0 && count(j.Shards, Shard.Sound) == len(j.Shards)
 }
 
+// exposed reports whether all shards are on nodes in service, but could be in safer failure domains.
 func (j *evaluator) exposed() bool {
 	return count(j.Shards, func(sh Shard) bool { return sh.Node.inService() }) == len(j.Shards) &&
 		j.Exposure(j.DomainsWithout("")) > j.LeastExposure
 }
 
-// misfits returns the members whose shards are lost or damaged, or have to move to other nodes.
-func (j *evaluator) misfits() (list []Shard) {
-	elsewhere := count(j.Shards, func(sh Shard) bool { return sh.Node.inService() && sh.counts() })
-	var away []Shard
+// shardsToRebuild returns the members whose shards are lost or damaged, or have to move to other nodes.
+func (j *evaluator) shardsToRebuild() (list []Shard) {
+	elsewhere := count(j.Shards, func(sh Shard) bool { return sh.Node.inService() && sh.mayBeIntact() })
+	var inMaintenance []Shard
 	for _, sh := range j.Shards {
+		isIntactOrOff := sh.mayBeIntact() || sh.is(dead)
 		switch {
-		case sh.Node.maintained() && (sh.counts() || sh.condition() == dead):
-			away = append(away, sh)
-		case sh.Node.leaving() || !sh.counts():
+		case sh.Node.maintained() && isIntactOrOff:
+			inMaintenance = append(inMaintenance, sh)
+		case sh.Node.leaving() || !sh.mayBeIntact():
 			list = append(list, sh)
 		}
 	}
-	short := j.ShardsElsewhere() - elsewhere - len(list)
-	return append(list, away[:min(max(short, 0), len(away))]...)
+	// Shards in maintenance move only as far as too few would be in service even after the other rebuilds.
+	shortfall := max(j.ShardsElsewhere()-elsewhere-len(list), 0)
+	return append(list, inMaintenance[:min(shortfall, len(inMaintenance))]...)
 }
 
 // rebuild orders the replacement of a shard. The first choice is a node that already holds the shard as a stray,
@@ -159,7 +166,7 @@ func (j *evaluator) rebuild(sh Shard) {
 	if sh.condition() == lacking {
 		j.Suspect = true
 		if !j.Settled {
-			return
+			return // the report of the shard may only be late
 		}
 	}
 	if sh.condition() == unsure || slices.Contains(j.Rebuilding, sh.Number) {
@@ -167,11 +174,15 @@ func (j *evaluator) rebuild(sh Shard) {
 	}
 	a := Action{Kind: Rebuild, Shard: sh.Number, Replaces: sh.Node.ID}
 	stray := slices.IndexFunc(j.Strays, func(o Shard) bool {
-		return o.ID() == sh.ID() && o.usable() && !o.Busy && !slices.Contains(j.Info.Nodes, o.Node.ID)
+		isUsableCopy := o.ID() == sh.ID() && o.usable()
+		isNodeFree := !o.Busy && !slices.Contains(j.Info.Nodes, o.Node.ID)
+		return isUsableCopy && isNodeFree
 	})
+	isLostOnGoodNode := !sh.mayBeIntact() && sh.TakesShard()
+	isLikelyToSucceed := !sh.RepairFailed && sh.Node.Free >= j.RebuildBytes()
 	if stray >= 0 {
 		a.Node = j.Strays[stray].Node.ID
-	} else if !sh.counts() && sh.TakesShard() && !sh.RepairFailed && sh.Node.Free >= j.RebuildBytes() {
+	} else if isLostOnGoodNode && isLikelyToSucceed {
 		a.Node = sh.Node.ID
 		a.Replaces = ""
 	}
@@ -180,7 +191,8 @@ func (j *evaluator) rebuild(sh Shard) {
 
 // usable reports whether a stray shard can become a member after a reconciliation.
 func (sh Shard) usable() bool {
-	return sh.readable() && sh.Node.Health == fleet.Healthy && sh.Node.inService() && !sh.RepairFailed
+	isAvailable := sh.readable() && sh.Node.Works()
+	return isAvailable && !sh.RepairFailed
 }
 
 // dropEncoding switches an empty container from shards to replicas, because an empty container needs no replica at all.
@@ -188,15 +200,19 @@ func (sh Shard) usable() bool {
 // may read freed blocks until datanodes have deleted them, and before the fence, offline nodes and unreadable shards
 // may hold a block that a writer will commit.
 func (j *evaluator) dropEncoding() {
-	possible := count(j.Shards, func(sh Shard) bool {
-		at := sh.condition()
-		if at == dead && sh.Node.leaving() && j.Info.Preserved {
-			return false // no fence will come, see evaluateEmpty
+	mayHaveBlocks := count(j.Shards, func(sh Shard) bool {
+		isWrittenOff := sh.is(dead) && sh.Node.leaving()
+		if isWrittenOff && j.Info.Preserved {
+			return false // no fence will come, see mayLeaveEmpty
 		}
-		return sh.hasBlocks() || at == unsure || ((at == dead || at == unclosed || at == damaged) && !j.Info.Fenced)
+		if sh.hasBlocks() || sh.is(unsure) {
+			return true
+		}
+		return !j.Info.Fenced && sh.is(dead, unclosed, damaged)
 	})
-	if possible < j.Scheme().Data {
-		keeper := j.Info.Nodes[0] // a dead keeper could not be forgotten before the fence
+	if mayHaveBlocks < j.Scheme().Data {
+		// One node stays in the replica set. A living one is better: om could not forget a dead one before the fence.
+		keeper := j.Info.Nodes[0]
 		if i := slices.IndexFunc(j.Shards, func(sh Shard) bool { return sh.condition() != dead }); i >= 0 {
 			keeper = j.Shards[i].Node.ID
 		}
@@ -204,5 +220,5 @@ func (j *evaluator) dropEncoding() {
 		return
 	}
 	j.closeShards()
-	j.compare(j.Info.Fenced, false) // quarantines the blocks that were never committed
+	j.compare(toCompare{unverified: j.Info.Fenced}) // quarantines the blocks that were never committed
 }

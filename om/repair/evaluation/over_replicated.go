@@ -16,8 +16,7 @@ func (j *evaluator) tidy() {
 	}
 	dropped := false
 	for _, r := range j.members {
-		at := r.condition()
-		useless := at == dead || at == lacking || at == damaged || r.Node.leaving()
+		useless := r.is(dead, lacking, damaged) || r.Node.leaving()
 		if useless && !r.Node.maintained() {
 			dropped = true
 			j.do(Action{Kind: Remove, Node: r.Node.ID})
@@ -25,7 +24,7 @@ func (j *evaluator) tidy() {
 	}
 	switch {
 	case dropped || j.Arriving > 0:
-		return
+		return // the replica set is changing; a later round judges the result
 	case j.sound > j.Factor:
 		j.Health = OverReplicated
 		if j.sound == j.present && j.inMaintenance == 0 {
@@ -45,7 +44,8 @@ func (j *evaluator) removeSurplus() {
 		return
 	}
 	for _, r := range j.others {
-		if r.Node.inService() && !r.Busy && j.covered(r) {
+		takesOrder := r.Node.inService() && !r.Busy
+		if takesOrder && j.covered(r) {
 			j.do(Action{Kind: Delete, Node: r.Node.ID})
 		}
 	}
@@ -55,8 +55,8 @@ func (j *evaluator) removeSurplus() {
 // content as o.
 func (j *evaluator) covered(o Replica) bool {
 	for _, r := range j.members {
-		if r.condition() == present && !r.Verified &&
-			(r.Report.Content != o.Report.Content || r.Report.Blocks != o.Report.Blocks) {
+		mayLackBlocks := r.is(present) && !r.Verified
+		if mayLackBlocks && !sameContent(r.Report, o.Report) {
 			return false
 		}
 	}
@@ -75,13 +75,15 @@ func (j *evaluator) surplus() string {
 		}
 	}
 	best := 0
-	least := 0
+	leastExposure := 0
 	for i, r := range list {
-		others := fleet.Exposure(slices.Delete(slices.Clone(domains), i, i+1))
+		exposureWithout := fleet.Exposure(slices.Delete(slices.Clone(domains), i, i+1))
 		fuller := cmp.Or(cmp.Compare(r.Node.Free, list[best].Node.Free), cmp.Compare(r.Node.ID, list[best].Node.ID)) < 0
-		if i == 0 || others < least || (others == least && fuller) {
+		winsTie := exposureWithout == leastExposure && fuller
+		isBetter := exposureWithout < leastExposure || winsTie
+		if i == 0 || isBetter {
 			best = i
-			least = others
+			leastExposure = exposureWithout
 		}
 	}
 	return list[best].Node.ID

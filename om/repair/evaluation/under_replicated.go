@@ -9,13 +9,16 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
+// evaluateClosed decides the health of a closed, replicated container, and which replicas to repair, add or remove.
 func (j *evaluator) evaluateClosed() {
 	if !j.Info.InBackup() {
 		j.repairMembers()
 	}
 	need := j.need()
+	// Until the fence, a slow writer may commit a block that om does not list yet.
+	mayGetCommit := j.hasBlocks && !j.Info.Fenced
 	switch {
-	case !j.Listed && (!j.blocks || j.Info.Fenced): // after the fence, unknown blocks cannot be committed
+	case !j.Listed && !mayGetCommit:
 		j.Health = Empty
 		j.evaluateEmpty()
 		return
@@ -24,30 +27,41 @@ func (j *evaluator) evaluateClosed() {
 		return
 	case !j.anyGood():
 		j.Health = Unhealthy
-	case j.short() > 0:
+	case j.missingReplicas() > 0:
 		j.Health = UnderReplicated
 	default:
 		j.Health = Healthy
 	}
 	switch {
 	case j.Info.InBackup():
-		// One copy is fetched, and the others are made from it. Shards are written by convert instead, because the
-		// disks may have no room for copies.
-		if j.fetches() && j.Arriving == 0 && !j.Goal.Unknown && (!j.differs() || j.Lacks) {
-			j.copies(1)
-		}
+		j.copyFromBackup()
 	case need > 0:
-		j.copies(need)
+		j.orderCopies(need)
 	default:
 		j.tidy()
 	}
 }
 
-// fetches reports whether a container that is only in the backup can be fetched now. In a trial restore, nothing is
+// copyFromBackup orders the first replica of a container that is only in the backup. The others are made from that one.
+func (j *evaluator) copyFromBackup() {
+	mayBegin := j.canFetch() && j.Arriving == 0
+	if !mayBegin || j.Goal.Unknown {
+		return
+	}
+	// convert writes shards straight from the backup, because the disks may have no space for replicas. But it refuses
+	// a container that lacks blocks.
+	getsShards := j.needsConversion() && !j.Lacks
+	if !getsShards {
+		j.orderCopies(1)
+	}
+}
+
+// canFetch reports whether a container that is only in the backup can be fetched now. In a trial restore, nothing is
 // fetched, because the backup node is in maintenance instead of being decommissioned.
-func (j *evaluator) fetches() bool {
-	r := j.members[0]
-	return r.Node.leaving() && r.Node.Health == fleet.Healthy && r.condition() == present
+func (j *evaluator) canFetch() bool {
+	backup := j.members[0]
+	isReadable := backup.Node.Health == fleet.Healthy && backup.is(present)
+	return isReadable && backup.Node.leaving()
 }
 
 func (j *evaluator) anyUnsure() bool {
@@ -57,34 +71,35 @@ func (j *evaluator) anyUnsure() bool {
 // anyGood reports whether there is, or may be, a replica that is not damaged.
 func (j *evaluator) anyGood() bool {
 	return slices.ContainsFunc(j.Replicas, func(r Replica) bool {
-		at := r.condition()
-		return at == present || at == unclosed || (at == unsure && r.Member)
+		mayBeGood := r.is(unsure) && r.Member
+		return r.is(present, unclosed) || mayBeGood
 	})
 }
 
-// short returns how many replicas are missing, not counting copies under way.
-func (j *evaluator) short() int {
+// missingReplicas returns how many replicas are missing, not counting copies under way.
+func (j *evaluator) missingReplicas() int {
 	minimum := min(j.MaintenanceMinimum, j.Factor)
 	if j.inMaintenance == 0 {
 		minimum = 0
 	}
+	// Replicas in maintenance count towards the factor, as long as the minimum is in service.
 	return max(j.Factor-j.inMaintenance-j.present, minimum-j.present)
 }
 
 // need returns how many copies to order now.
-func (j *evaluator) need() int { return j.short() - j.repairing - j.Arriving }
+func (j *evaluator) need() int { return j.missingReplicas() - j.repairing - j.Arriving }
 
-// copies orders n copies, to nodes that still have an old replica if possible, else to nodes of the
+// orderCopies orders n copies, to nodes that still have an old replica if possible, else to nodes of the
 // caller's choice. Each copy replaces the least useful member.
-func (j *evaluator) copies(n int) {
+func (j *evaluator) orderCopies(n int) {
 	if j.sources == 0 {
 		return
 	}
-	var going []string
+	var going []string // the nodes to replace: first dead ones, then those beyond repair, then leaving ones
 	for _, want := range []func(Replica) bool{
 		func(r Replica) bool { return r.condition() == dead && !r.Node.maintained() },
 		func(r Replica) bool {
-			return (r.condition() == lacking || r.condition() == damaged) && !j.repairable(r)
+			return r.is(lacking, damaged) && !j.repairable(r)
 		},
 		func(r Replica) bool { return r.Node.leaving() },
 	} {
@@ -94,9 +109,9 @@ func (j *evaluator) copies(n int) {
 			}
 		}
 	}
-	var returned []string
+	var returned []string // nodes with an old replica, which only has to be completed
 	for _, r := range j.others {
-		if r.Node.inService() && r.Node.Health == fleet.Healthy && !r.Busy && !r.RepairFailed {
+		if r.takesCopy() {
 			returned = append(returned, r.Node.ID)
 		}
 	}
@@ -121,16 +136,13 @@ func (j *evaluator) repairMembers() {
 		return
 	}
 	for _, r := range j.members {
-		at := r.condition()
+		takesRepair := j.repairable(r) && !r.Busy
 		switch {
-		case at == unclosed:
+		case r.is(unclosed):
+			j.orderWhenSettled(Close, r)
+		case takesRepair && j.gainsFromRepair(r):
 			j.Suspect = true
-			if j.Settled && !r.Busy {
-				j.do(Action{Kind: Close, Node: r.Node.ID})
-			}
-		case j.repairable(r) && !r.Busy && j.gainsFromRepair(r):
-			j.Suspect = true
-			if j.Settled || at == damaged {
+			if j.Settled || r.is(damaged) { // damage is certain, but a lacking replica may just be reported late
 				j.do(Action{Kind: Repair, Node: r.Node.ID})
 			}
 		}
@@ -144,35 +156,53 @@ func (j *evaluator) gainsFromRepair(r Replica) bool {
 	if r.condition() == damaged {
 		return j.Listed || j.sourcesBut(r) > 0
 	}
-	return j.sourcesBut(r) > 0 && (j.Listed || j.blocks)
+	hasData := j.Listed || j.hasBlocks
+	return hasData && j.sourcesBut(r) > 0
 }
 
 // repairDiffering reconciles replicas with om's list if their contents differ, if a surplus replica or
 // shard can then be removed, or if a single replica has to replace others.
 func (j *evaluator) repairDiffering() {
-	doubt := (!j.same && !j.alone) ||
-		(j.alone && j.present >= j.Factor && len(j.members)+len(j.others) > 1) ||
-		(j.sound >= j.Factor && slices.ContainsFunc(j.others, func(o Replica) bool { return !j.covered(o) })) ||
-		(j.alone && len(j.Strays) > 0)
-	j.compare(doubt, len(j.Strays) > 0)
+	j.compare(toCompare{unverified: j.needsVerification(), neverCompared: len(j.Strays) > 0})
 }
 
-// compare orders members to be reconciled with om's list. It always includes QUASI_CLOSED members. If doubt is set, it
-// includes members that are not Verified. If once is set, it includes members that were never Compared.
-func (j *evaluator) compare(doubt, once bool) {
-	doubt = doubt || j.AllMayLackBlocks()
+// needsVerification reports whether the reports alone cannot show that the container's replicas are complete.
+func (j *evaluator) needsVerification() bool {
+	mayHaveFurtherBlocks := func(surplus Replica) bool { return !j.covered(surplus) }
+	if j.sound >= j.Factor && slices.ContainsFunc(j.others, mayHaveFurtherBlocks) {
+		return true
+	}
+	if !j.alone {
+		return !j.allAgree
+	}
+	// No second replica confirms a single one, so it is verified before anything else is given up.
+	replacesOthers := j.present >= j.Factor && len(j.members)+len(j.others) > 1
+	return replacesOthers || len(j.Strays) > 0
+}
+
+// toCompare selects the members for compare.
+type toCompare struct {
+	unverified    bool // those that are not Verified
+	neverCompared bool // those that are not even Compared
+}
+
+// compare orders the selected replicas or shards, and all QUASI_CLOSED ones, to be reconciled with om's list of blocks.
+func (j *evaluator) compare(which toCompare) {
+	which.unverified = which.unverified || j.AllMayLackBlocks()
 	for _, r := range j.members {
-		closed := r.Report.GetState() == dnpb.ContainerState_CLOSED
-		if r.condition() != present || (closed && (r.Verified || !doubt) && (r.Compared || !once)) {
+		if !r.is(present) {
 			continue
 		}
-		j.Suspect = true
-		if j.Settled && !r.Busy {
-			j.do(Action{Kind: Repair, Node: r.Node.ID})
+		lacksVerification := which.unverified && !r.Verified
+		lacksComparison := which.neverCompared && !r.Compared
+		isSelected := lacksVerification || lacksComparison
+		if isSelected || r.Report.State == dnpb.ContainerState_QUASI_CLOSED {
+			j.orderWhenSettled(Repair, r)
 		}
 	}
 }
 
+// sourcesBut returns how many living nodes report the container, apart from the node of r.
 func (j *evaluator) sourcesBut(r Replica) int {
 	if r.Report != nil && r.condition() != dead {
 		return j.sources - 1

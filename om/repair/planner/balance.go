@@ -48,9 +48,12 @@ func (o *Offers) Add(c *evaluation.Container, v evaluation.Verdict) {
 			o.surplus[old.Node.ID] += bytesOnDisk(old.Replica)
 		}
 	}
-	isSettled := v.Health == evaluation.Healthy && len(v.Actions) == 0 && c.Info.State == dnpb.ContainerState_CLOSED
+	if c.Info.State != dnpb.ContainerState_CLOSED || copyBytes(c) == 0 {
+		return
+	}
+	isSettled := v.Health == evaluation.Healthy && len(v.Actions) == 0
 	isChanging := c.Arriving+len(c.Rebuilding) > 0 || c.Goal.Converting
-	if !isSettled || isChanging || copyBytes(c) == 0 {
+	if !isSettled || isChanging {
 		return
 	}
 	for _, member := range c.Members() {
@@ -60,25 +63,27 @@ func (o *Offers) Add(c *evaluation.Container, v evaluation.Verdict) {
 	}
 }
 
-// uses holds the utilization of the datanodes that take part in balancing.
-type uses struct {
+// utilization holds the utilization of the datanodes that take part in balancing.
+type utilization struct {
 	share map[string]float64
 	size  map[string]float64 // the capacity without the reserve and the files of other programs
 	mean  float64
 }
 
-func (c *Cluster) uses(surplus map[string]uint64) uses {
-	u := uses{share: map[string]float64{}, size: map[string]float64{}}
+// utilization returns how full each datanode is, between 0 and 1, and the mean of the cluster. surplus has the bytes
+// of each datanode that wait for their deletion. They do not count, or the balancer would move too much away.
+func (c *Cluster) utilization(surplus map[string]uint64) utilization {
+	u := utilization{share: map[string]float64{}, size: map[string]float64{}}
 	var used, capacity float64
 	for _, n := range c.targets {
 		size := float64(n.Space.Used + n.Space.Remaining)
 		if size == 0 {
 			continue
 		}
-		own := float64(n.Space.Used - min(surplus[n.ID], n.Space.Used))
-		u.share[n.ID] = own / size
+		staying := float64(n.Space.Used - min(surplus[n.ID], n.Space.Used))
+		u.share[n.ID] = staying / size
 		u.size[n.ID] = size
-		used += own
+		used += staying
 		capacity += size
 	}
 	if capacity > 0 {
@@ -88,10 +93,10 @@ func (c *Cluster) uses(surplus map[string]uint64) uses {
 }
 
 // IsUneven reports whether the balancer would have work with a threshold, see Balance.
-func (c *Cluster) IsUneven(threshold float64) bool { return c.uses(nil).isUneven(threshold) }
+func (c *Cluster) IsUneven(threshold float64) bool { return c.utilization(nil).isUneven(threshold) }
 
 // shift updates the utilization of two datanodes as if a move between them had finished.
-func (u uses) shift(from, to string, bytes uint64) {
+func (u utilization) shift(from, to string, bytes uint64) {
 	if u.size[from] > 0 {
 		u.share[from] -= float64(bytes) / u.size[from]
 	}
@@ -100,7 +105,7 @@ func (u uses) shift(from, to string, bytes uint64) {
 	}
 }
 
-func (u uses) isUneven(threshold float64) bool {
+func (u utilization) isUneven(threshold float64) bool {
 	for _, share := range u.share {
 		if share > u.mean+threshold || share < u.mean-threshold {
 			return true
@@ -110,11 +115,12 @@ func (u uses) isUneven(threshold float64) bool {
 }
 
 // fullest returns the fullest datanode above the mean that offers containers, or "".
-func (u uses) fullest(offers map[string][]*evaluation.Container) (fullest string) {
+func (u utilization) fullest(offers map[string][]*evaluation.Container) (fullest string) {
 	most := u.mean
 	for id, list := range offers {
 		share := u.share[id]
-		isFuller := share > most || (share == most && id < fullest)
+		winsTie := share == most && id < fullest // so that the plan does not depend on the order of the map
+		isFuller := share > most || winsTie
 		if isFuller && len(list) > 0 {
 			fullest = id
 			most = share
@@ -125,7 +131,7 @@ func (u uses) fullest(offers map[string][]*evaluation.Container) (fullest string
 
 // balance plans moves. Each is from the datanode that is then the fullest, because writes need space on several.
 func (p *plan) balance(b *Balance) {
-	u := p.uses(b.Offers.surplus)
+	u := p.utilization(b.Offers.surplus)
 	isMoving := len(p.load.moves) > 0
 	if !u.isUneven(b.Threshold) {
 		p.Balanced.Balanced = !isMoving
@@ -141,16 +147,19 @@ func (p *plan) balance(b *Balance) {
 		offers[from] = offers[from][1:]
 		bytes := copyBytes(c)
 		to := p.receiver(u, c, from)
-		switch {
-		case to == "" || bytes > b.Bytes-p.Balanced.Ordered:
-		case !p.move(c, from, to):
-			isHeldUp = true // other work uses up a limit; try again later
-		default:
-			u.shift(from, to, bytes)
-			p.Balanced.Ordered += bytes
+		exceedsBudget := bytes > b.Bytes-p.Balanced.Ordered
+		if to == "" || exceedsBudget {
+			continue
 		}
+		if isPlanned := p.move(c, from, to); !isPlanned {
+			isHeldUp = true // other work uses up a limit; try again later
+			continue
+		}
+		u.shift(from, to, bytes)
+		p.Balanced.Ordered += bytes
 	}
-	p.Balanced.Idle = p.Balanced.Ordered == 0 && !isMoving && !isHeldUp
+	hasMoves := p.Balanced.Ordered > 0 || isMoving
+	p.Balanced.Idle = !hasMoves && !isHeldUp
 }
 
 // move plans to move a replica or a shard, and reports whether that is possible now.
@@ -175,7 +184,7 @@ func (p *plan) move(c *evaluation.Container, from, to string) bool {
 
 // receiver returns the emptiest datanode that can take the container, or "". The move must not make the container less
 // safe, or leave the receiver fuller than both the mean and the giver.
-func (p *plan) receiver(u uses, c *evaluation.Container, from string) (best string) {
+func (p *plan) receiver(u utilization, c *evaluation.Container, from string) (best string) {
 	bytes := copyBytes(c)
 	others := c.DomainsWithout(from)
 	exposure := c.Exposure(c.DomainsWithout(""))
@@ -187,7 +196,8 @@ func (p *plan) receiver(u uses, c *evaluation.Container, from string) (best stri
 		isEmptiest := best == "" || u.share[n.ID] < u.share[best]
 		overshoots := u.share[n.ID]+float64(bytes)/u.size[n.ID] > max(u.mean, giverAfter)
 		hasSpace := p.levelFor(n, bytes) <= diskspace.Balancing.StopsAt()
-		if !isEmptiest || overshoots || !hasSpace {
+		fits := hasSpace && !overshoots
+		if !isEmptiest || !fits {
 			continue
 		}
 		if c.Exposure(append(others, n.Domain)) <= exposure {

@@ -42,7 +42,7 @@ func (p *plan) replaceBlocks(d Damage) {
 	c := &d.Container
 	switch {
 	case p.Datanodes[d.Node].Health == fleet.Dead: // the datanode may come back; if not, it is replaced
-	case d.Check.awaitsBackup(c, d.Node):
+	case d.Check.awaitsBackup(c, d.Node): // the check goes first, and may restore the blocks
 	case p.isBeyondRepair(c, d.Node):
 		p.Irreparable = append(p.Irreparable, d)
 	default: // without sources, the datanode only verifies the blocks and reports those that are lost
@@ -53,11 +53,11 @@ func (p *plan) replaceBlocks(d Damage) {
 // awaitsBackup reports whether a member's other repairs must let a check that reads from the backup go first. They all
 // share one retry delay, so the failing repair of a lost block would starve the only step that can restore the block.
 // The check may be nil.
-func (k *Check) awaitsBackup(c *evaluation.Container, node string) bool {
-	if k == nil || k.Backup == nil {
+func (check *Check) awaitsBackup(c *evaluation.Container, node string) bool {
+	if check == nil || check.Backup == nil {
 		return false
 	}
-	return !k.Ordered[node] && c.Info.State >= dnpb.ContainerState_CLOSED
+	return !check.Ordered[node] && c.Info.State >= dnpb.ContainerState_CLOSED
 }
 
 // isBeyondRepair reports whether a member's log is damaged or gone as a whole, and has too few sources.
@@ -67,20 +67,21 @@ func (p *plan) isBeyondRepair(c *evaluation.Container, node string) bool {
 	}
 	return slices.ContainsFunc(c.Members(), func(r evaluation.Replica) bool {
 		isGone := r.Report == nil && c.Info.Encoding != nil
-		return r.Node.ID == node && (isGone || r.Report.GetState() == dnpb.ContainerState_UNHEALTHY)
+		isLost := isGone || r.Report.GetState() == dnpb.ContainerState_UNHEALTHY
+		return r.Node.ID == node && isLost
 	})
 }
 
 // check plans the comparison of every member with om's list, as far as the limits allow. A single
 // replica is compared too, to remove blocks that were never committed.
-func (p *plan) check(c *evaluation.Container, k *Check) {
-	now := CheckSteps{Container: c.Info.Id, Check: k}
-	share := checkShare
-	if k.Urgent {
+func (p *plan) check(c *evaluation.Container, check *Check) {
+	planned := CheckSteps{Container: c.Info.Id, Check: check}
+	share := checkShare // a regular check leaves most of the limits on orders to repairs
+	if check.Urgent {
 		share = 1
 	}
 	for _, member := range c.Members() {
-		if k.Ordered[member.Node.ID] || member.Node.Health == fleet.Dead {
+		if check.Ordered[member.Node.ID] || member.Node.Health == fleet.Dead {
 			continue
 		}
 		var s *Step
@@ -88,19 +89,19 @@ func (p *plan) check(c *evaluation.Container, k *Check) {
 			s = p.repair(c, member.Node.ID, nil)
 		}
 		if s == nil {
-			now.More = true
+			planned.More = true // this replica or shard gets its order in a later round
 			continue
 		}
-		s.Check = k
-		if k.Backup != nil {
-			s.Sources = append(s.Sources, Source{Node: k.Backup})
+		s.Check = check
+		if check.Backup != nil {
+			s.Sources = append(s.Sources, Source{Node: check.Backup})
 		}
-		now.Steps = append(now.Steps, s)
+		planned.Steps = append(planned.Steps, s)
 	}
-	if k.Backup != nil && !p.fetchAgain(c, k) {
-		now.More = true
+	if check.Backup != nil && !p.fetchAgain(c, check) {
+		planned.More = true
 	}
-	p.Checks = append(p.Checks, now)
+	p.Checks = append(p.Checks, planned)
 }
 
 // fetchAgain plans to read a container from the backup, because its datanodes have died. It returns false if that has
@@ -108,9 +109,12 @@ func (p *plan) check(c *evaluation.Container, k *Check) {
 //
 // Invariant: the container is fenced before the first order. Otherwise a writer could commit a block that only the dead
 // datanodes have after the new members were found complete, and the block would be deleted when those datanodes return.
-func (p *plan) fetchAgain(c *evaluation.Container, k *Check) bool {
+func (p *plan) fetchAgain(c *evaluation.Container, check *Check) bool {
 	neverFenced := c.Info.Preserved && !c.Info.Fenced
-	if neverFenced || c.Arriving > 0 || evaluation.Evaluate(*c).Health != evaluation.Missing {
+	if neverFenced || c.Arriving > 0 {
+		return true
+	}
+	if evaluation.Evaluate(*c).Health != evaluation.Missing {
 		return true
 	}
 	before := len(p.Steps)
@@ -127,10 +131,11 @@ func (p *plan) fetchAgain(c *evaluation.Container, k *Check) bool {
 		}
 	}
 	isLimited := slices.ContainsFunc(p.targets, func(n Datanode) bool { return !p.withinLimits(n.ID, "", 1) })
+	// The steps that were just planned get the backup as a source.
 	for i, s := range p.Steps[before:] {
 		s.Fences = i == 0 && !c.Info.Fenced // if this step fails, the others are skipped
-		s.Check = k
-		s.Sources = append(s.Sources, Source{Node: k.Backup})
+		s.Check = check
+		s.Sources = append(s.Sources, Source{Node: check.Backup})
 	}
 	return !isLimited
 }

@@ -86,5 +86,5 @@ func candidates(nodes []Datanode) []fleet.Candidate {
 	return list
 }
 
-// first takes the place of chance in the functions of package fleet.
+// first replaces the random choice in the functions of package fleet, so that a plan is reproducible.
 func first(int) int { return 0 }

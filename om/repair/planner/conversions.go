@@ -16,7 +16,8 @@ import (
 const conversionShare = 0.5
 
 func isConversion(c *evaluation.Container, a evaluation.Action) bool {
-	return a.Kind == evaluation.Encode || (a.Kind == evaluation.Copy && c.Info.Encoding != nil)
+	decodes := a.Kind == evaluation.Copy && c.Info.Encoding != nil
+	return a.Kind == evaluation.Encode || decodes
 }
 
 // convert plans all replicas or shards that the conversion of a container still needs, or none. Many conversions that
@@ -31,7 +32,7 @@ func (p *plan) convert(c *evaluation.Container, actions []evaluation.Action) {
 	work := func(f Forecast) diskspace.Work { return f.conversionWork(why, c, to, p.Replicas) }
 	stop := work(p.Forecast).StopsAt()
 	if p.isTrial {
-		stop = overdrawn
+		stop = overdrawn // the trial passes all levels, to find out how much space is missing
 	}
 	for level := diskspace.BackfillFull; level <= stop; level++ {
 		targets := p.conversionTargets(c, to, level, why)
@@ -42,10 +43,10 @@ func (p *plan) convert(c *evaluation.Container, actions []evaluation.Action) {
 			steps = p.decode(c, actions, targets)
 		}
 		if steps == nil {
-			continue
+			continue // too few datanodes have space at this level
 		}
 		if slices.ContainsFunc(steps, func(s *Step) bool { return !p.mayConvert(s.Node, s.Container) }) {
-			return
+			return // a target is busy, so the whole conversion waits
 		}
 		for _, s := range steps {
 			s.Sources = p.sources(c, s.Action)
@@ -59,7 +60,8 @@ func (p *plan) convert(c *evaluation.Container, actions []evaluation.Action) {
 // mayConvert reports whether a datanode can begin its part of a conversion. A datanode runs one conversion at a time.
 func (p *plan) mayConvert(node string, container uint64) bool {
 	isIdle := !p.load.converting[node] && p.withinLimits(node, "", conversionShare)
-	return (p.Unlimited || isIdle) && !p.load.IsTaken(container, node)
+	isAllowed := p.Unlimited || isIdle
+	return isAllowed && !p.load.IsTaken(container, node)
 }
 
 // conversionTargets returns the datanodes that can take a part of a container in another scheme before a level. Those
@@ -68,7 +70,8 @@ func (p *plan) conversionTargets(c *evaluation.Container, to ompb.Scheme, level 
 	why need) []fleet.Candidate {
 	nodes := slices.DeleteFunc(p.working(), func(n Datanode) bool {
 		needed := p.levelFor(n, c.ShardBytes(to))
-		return needed > level || p.awaitsDeletions(n, needed, why) || p.load.IsTaken(c.Info.Id, n.ID)
+		lacksSpace := needed > level || p.awaitsDeletions(n, needed, why)
+		return lacksSpace || p.load.IsTaken(c.Info.Id, n.ID)
 	})
 	waits := func(n Datanode) int { return oneIf(!p.mayConvert(n.ID, c.Info.Id)) }
 	slices.SortStableFunc(nodes, func(a, b Datanode) int {
@@ -82,6 +85,7 @@ func (p *plan) conversionTargets(c *evaluation.Container, to ompb.Scheme, level 
 func (p *plan) encode(c *evaluation.Container, a evaluation.Action, targets []fleet.Candidate) (steps []*Step) {
 	scheme := ompb.SchemeOf(a.Encoding)
 	var domains []fleet.FailureDomain
+	// a.Nodes names the holders of the shards that an earlier attempt has begun, and has "" for the others.
 	for _, id := range a.Nodes {
 		if id != "" {
 			domains = append(domains, p.Datanodes[id].Domain)
@@ -92,10 +96,12 @@ func (p *plan) encode(c *evaluation.Container, a evaluation.Action, targets []fl
 	if !p.layout(scheme).allows(append(domains, fleet.Domains(chosen)...)) {
 		return nil
 	}
-	next := int(c.Info.Id % uint64(max(len(chosen), 1))) // only data shards are read, so parity must rotate
+	// Only data shards are read. Each container begins at another datanode, so that all datanodes get some of them.
+	next := int(c.Info.Id % uint64(max(len(chosen), 1)))
 	for i, id := range a.Nodes {
 		isDone := func(sh evaluation.Shard) bool {
-			return sh.Node.ID == id && sh.ID() == fleet.IDOf(a.Encoding, i) && sh.Done()
+			isThisShard := sh.Node.ID == id && sh.ID() == fleet.IDOf(a.Encoding, i)
+			return isThisShard && sh.Done()
 		}
 		if slices.ContainsFunc(c.Strays, isDone) {
 			continue
@@ -131,7 +137,7 @@ func (p *plan) decode(c *evaluation.Container, copies []evaluation.Action, targe
 			a.Node = chosen[0].ID
 			chosen = chosen[1:]
 		}
-		bytes := c.ShardBytes(ompb.Scheme{})
+		bytes := c.ShardBytes(ompb.Scheme{}) // of a whole replica
 		steps = append(steps, &Step{Action: a, Container: c.Info.Id, Bytes: bytes, Converts: true})
 	}
 	return steps

@@ -30,9 +30,12 @@ func (p *plan) rebuild(c *evaluation.Container, a evaluation.Action) {
 	if a.Safer {
 		a = p.safestMove(c, a)
 	}
-	own := c.Shards[a.Shard]
-	if p.writeElsewhere(c, a) || own.Sound() || !own.TakesShard() {
+	if hasTarget := p.writeElsewhere(c, a); hasTarget {
 		return
+	}
+	own := c.Shards[a.Shard]
+	if own.Sound() || !own.TakesShard() {
+		return // the shard was only to be moved, or its datanode cannot write it
 	}
 	a.Node = own.Node.ID
 	a.Replaces = ""
@@ -45,7 +48,9 @@ func (p *plan) safestMove(c *evaluation.Container, a evaluation.Action) evaluati
 	best := a
 	best.Replaces = c.Info.Nodes[a.Shard]
 	least := c.Exposure(c.DomainsWithout(""))
-	for a.Shard, a.Replaces = range c.Info.Nodes {
+	for shard, holder := range c.Info.Nodes {
+		a.Shard = shard
+		a.Replaces = holder
 		to := p.target(c, a, why)
 		if to == "" {
 			continue
@@ -62,7 +67,7 @@ func (p *plan) safestMove(c *evaluation.Container, a evaluation.Action) evaluati
 func (p *plan) needFor(c *evaluation.Container, a evaluation.Action) need {
 	switch {
 	case !a.Safer:
-		return max(p.load.needOf(c), repair)
+		return max(p.load.needOf(c), repair) // a replacement is at least as important as a repair
 	case dependsOnOneMachine(c, c.DomainsWithout("")):
 		return repair
 	}
@@ -73,9 +78,10 @@ func (p *plan) needFor(c *evaluation.Container, a evaluation.Action) need {
 func (p *plan) writeElsewhere(c *evaluation.Container, a evaluation.Action) bool {
 	why := p.needFor(c, a)
 	if p.isTrial && why == improvement {
-		return false
+		return false // the forecast is only about repairs and removals
 	}
-	if a.Node = p.target(c, a, why); a.Node == "" {
+	a.Node = p.target(c, a, why)
+	if a.Node == "" {
 		return false
 	}
 	if s := p.newCopy(c, a); s != nil {
@@ -106,7 +112,8 @@ func (p *plan) newCopy(c *evaluation.Container, a evaluation.Action) *Step {
 			s.Bytes -= min(s.Bytes, old.Report.UsedBytes)
 		}
 	}
-	lacksSource := a.Kind == evaluation.Copy && len(s.Sources) == 0 && !isHeld
+	needsSource := a.Kind == evaluation.Copy && !isHeld
+	lacksSource := needsSource && len(s.Sources) == 0
 	if lacksSource || !p.mayOrder(s) {
 		return nil
 	}
@@ -116,8 +123,8 @@ func (p *plan) newCopy(c *evaluation.Container, a evaluation.Action) *Step {
 // repairAgain plans another repair of a member whose repairs have failed.
 func (p *plan) repairAgain(c *evaluation.Container, node string) {
 	hasFailed := slices.ContainsFunc(c.Replicas, func(r evaluation.Replica) bool {
-		works := r.Node.Health == fleet.Healthy && r.Node.State == ompb.InService
-		return r.Node.ID == node && r.RepairFailed && works
+		mayRetry := r.RepairFailed && r.Node.Works()
+		return r.Node.ID == node && mayRetry
 	})
 	if hasFailed && len(p.sources(c, repairOf(c, node))) > 0 {
 		p.repair(c, node, nil)
@@ -162,11 +169,14 @@ func (p *plan) sources(c *evaluation.Container, a evaluation.Action) (list []Sou
 	slices.SortStableFunc(all, func(a, b evaluation.Shard) int { return p.rank(a.Replica) - p.rank(b.Replica) })
 	for _, from := range all {
 		n, isRegistered := p.Datanodes[from.Node.ID]
-		switch {
-		case from.Report == nil, from.Node.Health == fleet.Dead, !isRegistered:
-		case !c.Info.Fenced && isHandedOver(c, from): // before the fence, an order fails unless every source answers
-		case concerns(a, from):
-		default:
+		isReachable := isRegistered && from.Node.Health != fleet.Dead
+		if from.Report == nil || !isReachable {
+			continue
+		}
+		if !c.Info.Fenced && isHandedOver(c, from) {
+			continue // the node may be switched off, and before the fence, an order fails unless every source answers
+		}
+		if isTarget := concerns(a, from); !isTarget {
 			list = append(list, Source{n.Address, from.ID()})
 		}
 	}
@@ -177,7 +187,8 @@ func (p *plan) sources(c *evaluation.Container, a evaluation.Action) (list []Sou
 // has a sound copy of that shard.
 func isHandedOver(c *evaluation.Container, old evaluation.Shard) bool {
 	return old.Node.State == ompb.Decommissioned && slices.ContainsFunc(c.Shards, func(sh evaluation.Shard) bool {
-		return sh.ID() == old.ID() && sh.Node.ID != old.Node.ID && sh.Sound()
+		isSameShardElsewhere := sh.ID() == old.ID() && sh.Node.ID != old.Node.ID
+		return isSameShardElsewhere && sh.Sound()
 	})
 }
 

@@ -38,7 +38,10 @@ type Shortfall struct {
 }
 
 func (f Forecast) fits(why need) bool {
-	return (why == repair && f.RepairsFit) || (why == removal && f.RemovalsFit)
+	if why == removal {
+		return f.RemovalsFit
+	}
+	return why == repair && f.RepairsFit
 }
 
 // trialWrite is a replica or a shard that the trial of all repairs has put on a datanode.
@@ -67,9 +70,11 @@ func (p *plan) noteWrite(s *Step, why need, work func(Forecast) diskspace.Work) 
 	})
 }
 
-// TryRepairs tries the repairs and removals among the findings.
+// TryRepairs plans all repairs and removals among the findings on paper, without limits, and returns whether they fit
+// on the disks and what they lack.
 func (c *Cluster) TryRepairs(findings []Finding) Forecast {
 	p := c.newTrial()
+	// Old copies that are deleted in any case count as free space from the start.
 	for _, f := range findings {
 		for _, old := range p.leftovers(&f) {
 			if isDeletedFirst(f.Verdict, old) {
@@ -114,9 +119,9 @@ func (p *plan) tryWaitingConversions(findings []Finding) []Shortfall {
 			continue
 		}
 		c := &f.Container
-		c.Goal.Fits = true
+		c.Goal.Fits = true // in this copy of the finding, so that the evaluation asks for the conversion
 		p.convert(c, evaluation.Evaluate(*c).Actions)
-		if p.load.Converts(c.Info.Id) {
+		if p.load.Converts(c.Info.Id) { // its old replicas or shards are deleted afterwards
 			for _, member := range c.Members() {
 				p.freed[member.Node.ID] += bytesOnDisk(member)
 			}
@@ -129,22 +134,25 @@ func (p *plan) tryWaitingConversions(findings []Finding) []Shortfall {
 	return p.shortfalls(missing)
 }
 
-// judge returns what follows from a finished trial.
+// judge decides from the writes of a finished trial whether repairs and removals may fill disks beyond BackfillFull.
 func (p *plan) judge() Forecast {
 	f := Forecast{RepairsFit: true, RemovalsFit: true, Tight: map[string]bool{}}
 	passesBackfillFull := func(w trialWrite) bool { return w.level > diskspace.BackfillFull }
 	if !slices.ContainsFunc(p.writes, passesBackfillFull) {
 		return f
 	}
+	// The usable space for uploads, before and after all writes of the trial.
 	now := p.usable(func(n Datanode) int64 { return n.Space.Available(diskspace.Upload) })
 	after := p.usable(func(n Datanode) int64 { return p.available(n, diskspace.Full) })
 	for _, n := range p.targets {
-		// A datanode that is beyond the level only for a while would stop uploads that "after" counts on.
+		// A datanode may pass Full only if uploads have stopped anyway, or if it ends up beyond that level. One that
+		// passed Full only for a while would stop uploads that "after" counts on.
 		f.Tight[n.ID] = now == 0 || p.available(n, diskspace.Full) < 0
 	}
 	isPossible := !slices.ContainsFunc(p.writes, func(w trialWrite) bool { return w.level > w.work(f).StopsAt() })
-	f.RepairsFit = isPossible && 2*after >= now
-	f.RemovalsFit = f.RepairsFit || (isPossible && after > 0)
+	f.RepairsFit = isPossible && 2*after >= now // nobody has asked for a repair, so it must leave half of the space
+	leavesSomeSpace := isPossible && after > 0
+	f.RemovalsFit = f.RepairsFit || leavesSomeSpace
 	return f
 }
 
@@ -170,7 +178,8 @@ func (p *plan) leftovers(f *Finding) []evaluation.Shard {
 	return slices.DeleteFunc(allCopies(c), func(held evaluation.Shard) bool {
 		isWritten := slices.ContainsFunc(steps, func(s *Step) bool { return concerns(s.Action, held) })
 		isOfNewScheme := f.Verdict.Wanted != c.Scheme() && ompb.SchemeOf(held.Encoding) == f.Verdict.Wanted
-		return held.Member || isWritten || isOfNewScheme
+		becomesMember := isWritten || isOfNewScheme
+		return held.Member || becomesMember
 	})
 }
 
@@ -190,7 +199,7 @@ func (p *plan) try(f *Finding) {
 			p.act(c, a)
 		}
 	}
-	if p.load.needOf(c) != improvement {
+	if p.load.needOf(c) != improvement { // a conversion may have to replace the repair
 		p.convert(c, actionsWhenOld(f))
 	}
 	steps := p.load.additions(c.Info.Id)
@@ -204,7 +213,7 @@ func (p *plan) try(f *Finding) {
 		}
 	}
 	for _, old := range p.leftovers(f) {
-		if !isDeletedFirst(f.Verdict, old) {
+		if !isDeletedFirst(f.Verdict, old) { // TryRepairs has counted the others
 			p.freed[old.Node.ID] += bytesOnDisk(old.Replica)
 		}
 	}
@@ -233,7 +242,8 @@ func (c *Cluster) usable(available func(Datanode) int64) uint64 {
 	return c.Uploads.Fill(working, working).Objects
 }
 
-// addShortfalls adds what the writes of the trial lack that the forecast does not allow.
+// addShortfalls finds the writes of the trial that fill a datanode further than the forecast allows. It adds their
+// containers to f.Waiting, and the bytes that each datanode lacks to f.Shortfalls.
 func (p *plan) addShortfalls(f *Forecast) {
 	f.Waiting = map[uint64]bool{}
 	missing := map[string]int64{}
@@ -250,8 +260,8 @@ func (p *plan) addShortfalls(f *Forecast) {
 		if w.why == removal {
 			limit = diskspace.Full // with that much space, the forecast lets the removal finish
 		}
-		short := -p.available(n, limit)
-		if w.level > diskspace.Full { // the write may need space that is free again in the end
+		short := -p.available(n, limit) // how far the datanode is beyond the limit at the end of the trial
+		if w.level > diskspace.Full {   // the write may need space that is free again in the end
 			short = max(short, w.beyondFull)
 		}
 		if short >= 0 {
@@ -277,13 +287,15 @@ func (c *Cluster) LacksSpare(container *evaluation.Container, v evaluation.Verdi
 	needed := 0
 	for _, a := range v.Actions {
 		if isConversion(container, a) {
-			return false
+			return false // the conversion replaces all shards
 		}
-		if a.Kind == evaluation.Rebuild && a.Node == "" && !a.Safer {
+		needsTarget := a.Kind == evaluation.Rebuild && a.Node == ""
+		if needsTarget && !a.Safer {
 			needed++
 		}
 	}
-	if needed == 0 || container.Goal.Converting || container.Arriving > 0 {
+	isBeingConverted := container.Goal.Converting || container.Arriving > 0
+	if needed == 0 || isBeingConverted {
 		return false
 	}
 	bytes := int64(container.RebuildBytes())

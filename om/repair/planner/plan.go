@@ -96,8 +96,12 @@ func mostUrgentFirst(findings []Finding) []*Finding {
 func (p *plan) repairContainer(f *Finding) {
 	c := &f.Container
 	for _, a := range f.Verdict.Actions {
-		yieldsToCheck := a.Kind == evaluation.Repair && isMember(c, a.Node) && f.Check.awaitsBackup(c, a.Node)
-		if !yieldsToCheck && !isConversion(c, a) && !isDeletion(a) {
+		if isConversion(c, a) || isDeletion(a) {
+			continue // conversions follow all repairs, and f.Deletions has the deletions that are due
+		}
+		repairsMember := a.Kind == evaluation.Repair && isMember(c, a.Node)
+		yieldsToCheck := repairsMember && f.Check.awaitsBackup(c, a.Node)
+		if !yieldsToCheck {
 			p.act(c, a)
 		}
 	}
@@ -168,7 +172,11 @@ func (p *plan) withinLimits(target, source string, share float64) bool {
 	if p.Unlimited {
 		return true
 	}
-	inAll := max(1, int(math.Ceil(p.OrdersInAll*float64(p.OrdersPerNode*len(p.targets))*share)))
+	ofAllNodes := float64(p.OrdersPerNode * len(p.targets))
+	clusterLimit := max(1, int(math.Ceil(p.OrdersInAll*ofAllNodes*share)))
+	if p.load.heavy >= clusterLimit {
+		return false
+	}
 	isSourceFree := source == "" || p.load.from[source] < p.OrdersPerNode
-	return isSourceFree && p.load.to[target] < p.OrdersPerNode && p.load.heavy < inAll
+	return isSourceFree && p.load.to[target] < p.OrdersPerNode
 }

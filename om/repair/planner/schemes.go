@@ -24,6 +24,7 @@ type layout struct {
 	largest  map[diskspace.Level]int64 // the largest shard that fits before a level, in bytes; filled on demand
 }
 
+// layout returns how a scheme can be placed on the datanodes, and caches the result.
 func (c *Cluster) layout(scheme ompb.Scheme) *layout {
 	if l := c.layouts[scheme]; l != nil {
 		return l
@@ -73,6 +74,7 @@ func (c *Cluster) largestShard(scheme ompb.Scheme, level diskspace.Level) int64 
 		return cmp.Compare(b.Space.AvailableBefore(level), a.Space.AvailableBefore(level))
 	})
 	l.largest[level] = -1
+	// Take the emptiest datanodes until they are enough for the scheme. The last of them limits the size.
 	if last := sort.Search(len(nodes), func(i int) bool { return l.fitsOn(nodes[:i+1]) }); last < len(nodes) {
 		l.largest[level] = nodes[last].Space.AvailableBefore(level)
 	}
@@ -108,15 +110,18 @@ func (c *Cluster) Worthwhile(container *evaluation.Container, wanted ompb.Scheme
 	has := container.Scheme()
 	bytes, blocks := container.Size()
 	isLittle := blocks > 0 && bytes < minBytes
-	hasSmallBlocks := blocks > 0 && bytes/blocks <= ompb.SmallBlock+1<<10 // a piece is a little longer
+	const slack = 1 << 10 // a stored piece is a little longer than its block
+	hasSmallBlocks := blocks > 0 && bytes/blocks <= ompb.SmallBlock+slack
 	if has.Data <= 1 && hasSmallBlocks {
 		wanted = wanted.Copies()
 	}
 	hasBegun := c.Running.Converts(container.Info.Id) || container.Begun(wanted)
-	widens := has.Parity == wanted.Parity && has.Data < wanted.Data && !hasBegun
-	copiesAreAsSafe := has.Shards() == 0 && wanted.Parity <= 2
+	isOnlyWider := has.Parity == wanted.Parity && has.Data < wanted.Data
+	widens := isOnlyWider && !hasBegun
+	copiesAreAsSafe := has.Shards() == 0 && wanted.Parity <= 2 // three replicas survive two losses
+	onlySavesSpace := copiesAreAsSafe || widens
 	switch {
-	case isLittle && (copiesAreAsSafe || widens):
+	case isLittle && onlySavesSpace:
 		return has, false
 	case widens && c.largestShard(wanted, diskspace.Full) < int64(spareFactor*container.ShardBytes(wanted)):
 		return has, true

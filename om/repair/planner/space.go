@@ -39,7 +39,8 @@ func (p *plan) levelFor(n Datanode, bytes uint64) diskspace.Level {
 // stay for some minutes after a move or a conversion. Without the wait, work that fits in the end could fill the
 // datanode meanwhile. level is the result of levelFor.
 func (p *plan) awaitsDeletions(n Datanode, level diskspace.Level, why need) bool {
-	return level > diskspace.BackfillFull && p.freeing[n.ID] && why != urgent
+	gainsFromWaiting := level > diskspace.BackfillFull && p.freeing[n.ID]
+	return gainsFromWaiting && why != urgent
 }
 
 // nodesFreeingSpace returns the datanodes with an old replica or shard that will soon be deleted.
@@ -49,7 +50,9 @@ func nodesFreeingSpace(findings []Finding) map[string]bool {
 		v := f.Verdict
 		switches := len(v.Actions) == 1 && v.Actions[0].Kind == evaluation.Switch
 		isComplete := v.Health == evaluation.Healthy || v.Health == evaluation.OverReplicated
-		willDelete := switches || (isComplete && v.Waits == "") || slices.ContainsFunc(v.Actions, isDeletion)
+		needsNoOldCopy := isComplete && v.Waits == ""
+		deletesSoon := switches || needsNoOldCopy
+		willDelete := deletesSoon || slices.ContainsFunc(v.Actions, isDeletion)
 		if f.Container.Info.Preserved || !willDelete {
 			continue
 		}
@@ -96,7 +99,8 @@ func (l *Load) isUrgent(c *evaluation.Container) bool {
 	for _, member := range c.Members() {
 		isMoving := slices.ContainsFunc(rebuilds, func(r *Step) bool { return r.Replaces == member.Node.ID })
 		isSound := evaluation.Shard{Replica: member}.Sound()
-		if member.Node.State == ompb.Decommissioning && isSound && !isMoving {
+		stillProtects := member.Node.State == ompb.Decommissioning && isSound
+		if stillProtects && !isMoving { // a moving shard is among the rebuilds, and must not count twice
 			spare++
 		}
 	}
@@ -112,7 +116,7 @@ func dependsOnOneMachine(c *evaluation.Container, domains []fleet.FailureDomain)
 	return fleet.ReplicaTolerance(domains).Machines == 0
 }
 
-// copyWork returns the kind of work of a further replica or shard on a datanode.
+// copyWork classifies the writing of a further replica or shard. The result decides how far the datanode may be filled.
 func (f Forecast) copyWork(why need, node string) diskspace.Work {
 	switch {
 	case why == improvement:
@@ -127,7 +131,8 @@ func (f Forecast) copyWork(why need, node string) diskspace.Work {
 	return diskspace.Repair
 }
 
-// conversionWork returns the kind of work of a container's conversion to another scheme.
+// conversionWork classifies a container's conversion to another scheme. The result decides how far datanodes may be
+// filled.
 func (f Forecast) conversionWork(why need, c *evaluation.Container, to ompb.Scheme, replicas int) diskspace.Work {
 	switch {
 	case why == urgent, c.Begun(to), f.fits(why):

@@ -56,14 +56,15 @@ func (p *plan) options(c *evaluation.Container, a evaluation.Action, why need) [
 	others := p.domainsBesides(c, a.Replaces)
 	barred := p.barredMachines(c, a.Replaces)
 	bytes := copyBytes(c)
-	byDomain := map[fleet.FailureDomain]option{}
+	byDomain := map[fleet.FailureDomain]option{} // caches the figures that all datanodes of a machine have in common
 	options := make([]option, 0, len(p.targets))
 	var mostFree int64
 	for _, n := range p.targets {
 		level := p.levelFor(n, bytes)
 		stop := p.Forecast.copyWork(why, n.ID).StopsAt()
 		isRefused := level > stop && !p.isTrial
-		if isRefused || !p.mayHold(c, n) || slices.Contains(barred, n.Domain) {
+		isEligible := p.mayHold(c, n) && !slices.Contains(barred, n.Domain)
+		if isRefused || !isEligible {
 			continue
 		}
 		o, known := byDomain[n.Domain]
@@ -82,6 +83,7 @@ func (p *plan) options(c *evaluation.Container, a evaluation.Action, why need) [
 		options = append(options, o)
 		mostFree = max(mostFree, o.free)
 	}
+	// Among nearly full datanodes, one with less than half the free space of the emptiest comes later.
 	for i, o := range options {
 		options[i].crowded = oneIf(o.level == diskspace.Full && 2*o.free < mostFree)
 	}
@@ -104,7 +106,8 @@ func isSafer(c *evaluation.Container, others []fleet.FailureDomain, to fleet.Fai
 	return exposure < c.Exposure(c.DomainsWithout(""))
 }
 
-// domainsBesides returns the failure domains of a container's living members without one, once its orders are done.
+// domainsBesides returns the failure domains that a container's replicas or shards will be in when its running and
+// planned orders are done. It leaves out dead datanodes, and the datanode with the id member.
 func (p *plan) domainsBesides(c *evaluation.Container, member string) []fleet.FailureDomain {
 	replaced := []string{member}
 	var domains []fleet.FailureDomain
@@ -124,7 +127,8 @@ func (p *plan) domainsBesides(c *evaluation.Container, member string) []fleet.Fa
 
 // mayHold reports whether a datanode can become another member of a container, if the datanode has space.
 func (p *plan) mayHold(c *evaluation.Container, n Datanode) bool {
-	if n.Failed || isMember(c, n.ID) || p.load.IsTaken(c.Info.Id, n.ID) {
+	isInvolved := isMember(c, n.ID) || p.load.IsTaken(c.Info.Id, n.ID)
+	if n.Failed || isInvolved {
 		return false
 	}
 	return c.Info.Encoding != nil || !hasReplica(c, n.ID) // the evaluation decides about old replicas
