@@ -40,9 +40,11 @@ func (a *allocator) withNeighbours(excluded, unreachable []string) []string {
 func (a *allocator) explainOneMachine(r allocRequest) error {
 	failed := r.excludedNodes
 	if r.excludesFull {
-		failed = nil
+		failed = nil // some of the excluded datanodes work, and the request does not say which
 	}
-	if fleet.ReplicaTolerance(fleet.Domains(a.view.Candidates(failed, 0))).Machines > 0 {
+	working := a.view.Candidates(failed, fleet.EvenIfFull)
+	severalMachinesWork := fleet.ReplicaTolerance(fleet.Domains(working)).Machines > 0
+	if severalMachinesWork {
 		return ozerr.New(ozerr.DiskFull, "a block must be on two machines or more, and only one has free space")
 	}
 	return ozerr.New(ozerr.Unavailable, "a block must be on two machines or more, and only one has working datanodes")
@@ -54,11 +56,12 @@ func (a *allocator) concentration() func(*ompb.ContainerInfo) bool {
 	candidates := a.view.Candidates(nil, a.cfg.MinFree)
 	ofReplicas := fleet.ReplicaTolerance(fleet.Domains(candidates)).Machines
 	return func(c *ompb.ContainerInfo) bool {
-		parity := len(c.Nodes) - max(c.Stripes().Data, 1)
+		parity := len(c.Nodes) - max(c.Stripes().Data, 1) // how many replicas or shards may be lost
 		survives := fleet.ToleranceOf(domainsOf(a.nodes.Find(c.Nodes)), parity).Machines
 		if survives >= min(ofReplicas, parity) {
-			return false
+			return false // no placement could do better
 		}
+		// Compare with the container that the same kind of request would get now.
 		r := allocRequest{replication: c.Replication, scheme: c.Scheme, small: c.Stripes().Data <= 1}
 		r.wanted = a.wantedScheme(r)
 		r.layout, _ = a.layout(r) // replicas, if the datanodes are full

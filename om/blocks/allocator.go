@@ -102,10 +102,12 @@ type allocRequest struct {
 	layout ompb.Scheme // what is possible now
 }
 
+// parse validates a request, and works out which datanodes to avoid and how many replicas the blocks need.
 func (a *allocator) parse(req *ompb.AllocateBlocks) (allocRequest, error) {
 	r := allocRequest{count: int(max(req.Count, 1)), slowNodes: req.SlowNodes,
 		excludesFull: req.ExcludesFullNodes, excludedContainers: req.ExcludeContainers}
 	for _, id := range req.ExcludeNodes {
+		// A datanode that has restarted since the client saw it fail gets another chance.
 		if a.view.RestartedWithin(id, time.Duration(req.FailedAgoNs[id])) {
 			r.restartedNodes = append(r.restartedNodes, id)
 		} else {
@@ -121,9 +123,13 @@ func (a *allocator) parse(req *ompb.AllocateBlocks) (allocRequest, error) {
 	if err != nil {
 		return r, err
 	}
-	r.factor, r.min, r.replication = factor, a.cfg.LeastReplicas(factor), fleet.ReplicationName(factor)
-	if copies := a.view.Copies(factor); copies < factor { // one is enough only if the other disk has failed
-		r.factor, r.min = copies, max(1, min(copies, a.working(r)))
+	r.factor = factor
+	r.min = a.cfg.LeastReplicas(factor)
+	r.replication = fleet.ReplicationName(factor)
+	if copies := a.view.Copies(factor); copies < factor {
+		// The store is a mirror of two disks. One copy is enough only if the other disk has failed.
+		r.factor = copies
+		r.min = max(1, min(copies, a.working(r)))
 	}
 	if r.scheme, err = ompb.SchemeName(req.Scheme); err != nil {
 		return r, ozerr.New(ozerr.InvalidArgument, "%v", err)
@@ -134,8 +140,9 @@ func (a *allocator) parse(req *ompb.AllocateBlocks) (allocRequest, error) {
 
 // matches reports whether a container was created for the replication and the scheme of the request.
 func (r allocRequest) matches(c *ompb.ContainerInfo) bool {
-	return c.Replication == r.replication && c.Scheme == r.scheme && c.FixedScheme == r.fixedScheme &&
-		c.Stripes() == r.layout
+	sameScheme := c.Scheme == r.scheme && c.FixedScheme == r.fixedScheme
+	sameRedundancy := c.Replication == r.replication && c.Stripes() == r.layout
+	return sameScheme && sameRedundancy
 }
 
 // leastNodes returns on how many datanodes a container must be.
@@ -143,19 +150,19 @@ func (a *allocator) leastNodes(r allocRequest) int {
 	return a.policy(r).LeastNodes(r.layout, a.working(r))
 }
 
-// working returns how many datanodes have not failed, with or without room.
+// working returns how many datanodes have not failed, with or without space.
 func (a *allocator) working(r allocRequest) int {
 	failed := r.excludedNodes
 	if r.excludesFull {
-		failed = nil
+		failed = nil // some of the excluded datanodes work, and the request does not say which
 	}
-	return a.view.Usable(failed, 0)
+	return a.view.Usable(failed, fleet.EvenIfFull)
 }
 
 // errChanged means that a datanode became full or failed while a container was created on it.
 var errChanged = errors.New("datanodes changed during the allocation")
 
-// lease leases blocks. If the datanodes change meanwhile, it begins again, because others may have room, and because
+// lease leases blocks. If the datanodes change meanwhile, it begins again, because others may have space, and because
 // the writer waits only if it learns that they are full.
 func (a *allocator) lease(ctx context.Context, r allocRequest) (*ompb.BlockLeases, error) {
 	const attempts = 4
@@ -174,7 +181,7 @@ func (a *allocator) tryLease(ctx context.Context, r allocRequest) (_ *ompb.Block
 	target := a.target(r)
 	r = a.avoidSlow(r)
 	if r.layout.Shards() > 0 {
-		r.min = r.layout.Data + 1
+		r.min = r.layout.Data + 1 // one shard more than a read needs, so that an acknowledged block survives a loss
 	}
 	usable := a.usable(r)
 	if len(usable) < target {
@@ -193,10 +200,11 @@ func (a *allocator) tryLease(ctx context.Context, r allocRequest) (_ *ompb.Block
 	for i := range r.count {
 		c := lessLeased(usable)
 		c.leased++
+		acks := max(r.min, a.leastAcks(r, c.nodes))
 		out.Leases = append(out.Leases, &ompb.BlockLease{
 			Id:          &commonpb.BlockID{Container: c.info.Id, Local: first + uint64(i)},
 			Replicas:    c.nodes,
-			MinReplicas: uint32(min(max(r.min, a.leastAcks(r, c.nodes)), len(c.nodes))),
+			MinReplicas: uint32(min(acks, len(c.nodes))),
 			Encoding:    c.info.Encoding,
 		})
 	}
@@ -230,7 +238,8 @@ func (a *allocator) hasOpen(ids []uint64) bool {
 
 // lessLeased returns the one with fewer leases of two random containers.
 func lessLeased(cs []*openContainer) *openContainer {
-	a, b := cs[rand.IntN(len(cs))], cs[rand.IntN(len(cs))]
+	a := cs[rand.IntN(len(cs))]
+	b := cs[rand.IntN(len(cs))]
 	if b.leased < a.leased {
 		return b
 	}
@@ -244,13 +253,20 @@ func (a *allocator) usable(r allocRequest) []*openContainer {
 	defer a.mu.Unlock()
 	var out []*openContainer
 	for _, c := range a.open {
-		if r.matches(c.info) && len(c.nodes) >= max(least, a.leastAcks(r, c.nodes)) &&
-			!slices.Contains(r.excludedContainers, c.info.Id) && !c.isOn(r.excludedNodes) &&
-			a.view.AllUsable(c.info.Nodes, a.cfg.MinFree) && !a.isFull(c) {
+		hasRedundancy := r.matches(c.info) && len(c.nodes) >= max(least, a.leastAcks(r, c.nodes))
+		if !hasRedundancy || r.excludes(c) {
+			continue
+		}
+		if a.view.AllUsable(c.info.Nodes, a.cfg.MinFree) && !a.isFull(c) {
 			out = append(out, c)
 		}
 	}
 	return out
+}
+
+// excludes reports whether the request rules out a container, or one of its datanodes.
+func (r allocRequest) excludes(c *openContainer) bool {
+	return slices.Contains(r.excludedContainers, c.info.Id) || c.isOn(r.excludedNodes)
 }
 
 // isOn reports whether one of the nodes holds a replica of the container.
@@ -264,7 +280,7 @@ func (a *allocator) grow(ctx context.Context, r allocRequest, target int) ([]*op
 		return nil, ozerr.Wrap(ozerr.Timeout, err, "waiting for a container to be created")
 	}
 	defer a.growing.Unlock()
-	usable := a.usable(r)
+	usable := a.usable(r) // again, because the last holder of the lock may have created some
 	for range target {
 		if len(usable) >= target {
 			return usable, nil
@@ -289,7 +305,7 @@ func (a *allocator) pick(r allocRequest) ([]*commonpb.Node, error) {
 		return a.pickShards(r)
 	}
 	return a.view.Pick(
-		fleet.Request{Want: r.factor, Min: a.leastNodes(r), Exclude: r.excludedNodes, Room: a.cfg.MinFree})
+		fleet.Request{Want: r.factor, Min: a.leastNodes(r), Exclude: r.excludedNodes, Margin: a.cfg.MinFree})
 }
 
 // pickSafe is like pick, but fails if blocks on these datanodes would depend on one machine although they must not.
@@ -340,9 +356,12 @@ func (m *Manager) parse(req *ompb.AllocateBlocks) (allocRequest, error) {
 	if err != nil {
 		return r, err
 	}
-	r.small, r.wanted = req.Small, m.alloc.wantedScheme(r)
+	r.small = req.Small
+	r.wanted = m.alloc.wantedScheme(r)
 	if r.wanted.Shards() > 0 && r.replication == ompb.ReplicationOne { // small blocks must be as safe as large ones
-		r.factor, r.min, r.replication = 3, m.cfg.LeastReplicas(3), ompb.ReplicationThree
+		r.factor = 3
+		r.min = m.cfg.LeastReplicas(3)
+		r.replication = ompb.ReplicationThree
 	}
 	return r, nil
 }
@@ -358,13 +377,17 @@ func (m *Manager) awaitNodes(ctx context.Context, r allocRequest) error {
 	need := r.min
 	settled := time.Since(m.since) >= m.cfg.AllocateWait
 	if !settled {
+		// Early in a term, datanodes may just not have reported yet. So wait for all replicas, or for a full stripe.
 		need = max(r.factor, min(r.wanted.Shards(), len(m.alloc.cluster())))
 	}
 	var timer *time.Timer
 	for {
 		changed := m.view.Changed()
-		if m.view.Usable(r.excludedNodes, m.cfg.MinFree) >= need || m.view.Usable(nil, 0) >= need {
-			return nil // in the second case the nodes are full or excluded, and heartbeats do not help
+		if m.view.Usable(r.excludedNodes, m.cfg.MinFree) >= need {
+			return nil
+		}
+		if m.view.Usable(nil, fleet.EvenIfFull) >= need {
+			return nil // the nodes are full or excluded, and heartbeats do not help
 		}
 		if settled {
 			if err := m.checkSize(r); err != nil {
@@ -373,8 +396,8 @@ func (m *Manager) awaitNodes(ctx context.Context, r allocRequest) error {
 		}
 		if timer == nil {
 			wait := m.cfg.AllocateWait
-			if need > r.factor && m.view.Usable(nil, 0) >= r.factor {
-				wait = min(wait, wideWait-time.Since(m.since))
+			if need > r.factor && m.view.Usable(nil, fleet.EvenIfFull) >= r.factor {
+				wait = min(wait, wideWait-time.Since(m.since)) // a narrow stripe is possible already
 			}
 			timer = time.NewTimer(wait)
 			defer timer.Stop()

@@ -32,7 +32,7 @@ type Manager struct {
 
 	estimator fleet.Estimator
 
-	fullSince atomic.Pointer[time.Time] // since then, no allocation has found room; nil: the last one has
+	fullSince atomic.Pointer[time.Time] // since then, no allocation has found space; nil: the last one has
 }
 
 // New returns a Manager without containers; Load adds them. ending is closed when om stops.
@@ -81,7 +81,7 @@ func (m *Manager) CloseContainer(ctx context.Context, id uint64) error {
 	}
 	_, err := m.node.Change(ctx, setContainerState(id, dnpb.ContainerState_CLOSING))
 	if err != nil && !errors.Is(err, ozerr.InvalidRequest) { // InvalidRequest: it is closing already
-		m.alloc.add(c, m.nodes.Find(c.Nodes))
+		m.alloc.add(c, m.nodes.Find(c.Nodes)) // it counts as open again, so that a later call closes it
 		return err
 	}
 	m.closer.add(c)

@@ -83,7 +83,8 @@ func (c *closer) stillOpen(cc *closingContainer) []string {
 	var open, dead []string
 	for _, id := range cc.info.Nodes {
 		switch {
-		case cc.closed[id] || !c.registry.Has(id) || c.reportedClosed(id, cc.info.Id):
+		case cc.closed[id], !c.registry.Has(id), c.reportedClosed(id, cc.info.Id):
+			// The replica is closed, or om has forgotten its node.
 		case c.cannotClose(id):
 			dead = append(dead, id)
 		default:
@@ -101,7 +102,8 @@ func (c *closer) stillOpen(cc *closingContainer) []string {
 func (c *closer) cannotClose(id string) bool {
 	node := c.view.Status(id)
 	works := func(d *dnpb.Disk) bool { return !d.Failed }
-	return node.Health == fleet.Dead || (len(node.Disks) > 0 && !slices.ContainsFunc(node.Disks, works))
+	allDisksFailed := len(node.Disks) > 0 && !slices.ContainsFunc(node.Disks, works)
+	return node.Health == fleet.Dead || allDisksFailed
 }
 
 // anyHolder reports whether a node that is not dead holds the container.
@@ -111,6 +113,7 @@ func (c *closer) anyHolder(container uint64) bool {
 	})
 }
 
+// reportedClosed reports whether a node's replica takes no more blocks, which is also true of a damaged one.
 func (c *closer) reportedClosed(nodeID string, container uint64) bool {
 	r, _ := c.view.Replica(nodeID, container)
 	switch r.GetState() {
@@ -120,6 +123,7 @@ func (c *closer) reportedClosed(nodeID string, container uint64) bool {
 	return false
 }
 
+// order tells each of the nodes to close its replica, unless the node has got that order before.
 func (c *closer) order(ctx context.Context, cc *closingContainer, nodes []string) error {
 	for _, id := range nodes {
 		c.mu.Lock()

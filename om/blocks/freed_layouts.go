@@ -36,7 +36,8 @@ func (r *readers) keptLayouts() map[string]time.Time {
 func (r *readers) blocksOfFreedLayouts(tx *table.Txn) map[blockID]bool {
 	blocks := map[blockID]bool{}
 	for name := range r.keptLayouts() {
-		for _, b := range table.LayoutBlocks(tx, table.FreedLayouts.Get(tx, []byte(name)).GetLayout(), 0) {
+		freed := table.FreedLayouts.Get(tx, []byte(name)).GetLayout() // nil while its object exists
+		for _, b := range table.LayoutBlocks(tx, freed, 0) {
 			blocks[idOf(b.Decode(tx).Id)] = true
 		}
 	}
@@ -45,7 +46,8 @@ func (r *readers) blocksOfFreedLayouts(tx *table.Txn) map[blockID]bool {
 
 // forgetLayouts deletes the freed layouts whose time is over.
 func (g *collector) forgetLayouts(ctx context.Context, now time.Time, view func(func(*table.Txn) error) error) error {
-	for from := []byte(nil); ; {
+	var from []byte
+	for {
 		var due []*ompb.Layout
 		err := view(func(tx *table.Txn) error {
 			due = g.dueLayouts(tx, now, from)
@@ -57,7 +59,7 @@ func (g *collector) forgetLayouts(ctx context.Context, now time.Time, view func(
 		if _, err := g.propose(ctx, ompb.New(&ompb.ForgetLayouts{Layouts: due})); err != nil {
 			return err
 		}
-		from = append(table.LayoutKey(due[len(due)-1]), 0)
+		from = append(table.LayoutKey(due[len(due)-1]), 0) // the first possible row key after this batch
 	}
 }
 
@@ -68,11 +70,14 @@ func (g *collector) dueLayouts(tx *table.Txn, now time.Time, from []byte) (due [
 	for name, freed := range table.FreedLayouts.Scan(tx, nil, from) {
 		age := now.Add(-g.lag).Sub(time.Unix(0, freed.FreedNs))
 		expired := age >= g.grace() || age < -maxKept // a wrong clock may have dated the row far in the future
-		if _, read := kept[string(name)]; !expired || (read && age < maxKept) {
+		_, isBeingRead := kept[string(name)]
+		isKeptForReader := isBeingRead && age < maxKept
+		if !expired || isKeptForReader {
 			continue
 		}
 		due = append(due, freed.Layout)
-		if rows += freed.Layout.GetRows(); rows >= maxOrder {
+		rows += freed.Layout.GetRows()
+		if rows >= maxOrder {
 			break
 		}
 	}

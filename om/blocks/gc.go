@@ -81,21 +81,24 @@ func (g *collector) step(ctx context.Context, now time.Time, view func(func(*tab
 		return err
 	}
 	g.mu.Lock()
-	room := g.cfg.DeleteBacklog - g.backlog
+	freeSlots := g.cfg.DeleteBacklog - g.backlog
 	g.mu.Unlock()
-	if !g.readers.known(now) && (!g.short || now.Sub(g.readers.since) < ShortGrace) {
+	// A new leader does not know which blocks are being read, so it waits one grace period for the readers to tell it.
+	isShortGraceOver := g.short && now.Sub(g.readers.since) >= ShortGrace
+	if !g.readers.known(now) && !isShortGraceOver {
 		return nil
 	}
 	if err := g.forgetLayouts(ctx, now, view); err != nil {
 		return err
 	}
-	if g.behind = room <= 0; g.behind {
+	g.behind = freeSlots <= 0
+	if g.behind { // deletions that may never be confirmed must not block all others
 		g.skipDeadNodes()
 		g.skipUnhealthyLogs()
 		return g.order(ctx)
 	}
 	err := view(func(tx *table.Txn) error {
-		pending := g.collect(tx, now, min(room, g.cfg.DeleteLimit))
+		pending := g.collect(tx, now, min(freeSlots, g.cfg.DeleteLimit))
 		if tx.Err() == nil { // a reference that could not be read looks like none
 			g.take(pending)
 		}
@@ -111,11 +114,12 @@ func (g *collector) step(ctx context.Context, now time.Time, view func(func(*tab
 // stops at the first one that is too young. Blocks that are being read, or are in use although they have
 // a row, are kept for the next step.
 func (g *collector) collect(tx *table.Txn, now time.Time, limit int) []*pendingDelete {
-	nodes := map[uint64][]*commonpb.Node{}
+	nodes := map[uint64][]*commonpb.Node{} // by container
 	var out []*pendingDelete
 	inLayouts := g.readers.blocksOfFreedLayouts(tx)
 	add := func(row *ompb.DeletedBlock) {
-		if inLayouts[idOf(row.Id)] || g.readers.has(row, now, g.lag) || g.contradictions.keeps(tx, row) {
+		isBeingRead := inLayouts[idOf(row.Id)] || g.readers.has(row, now, g.lag)
+		if isBeingRead || g.contradictions.keeps(tx, row) {
 			g.kept = append(g.kept, row)
 			return
 		}
@@ -123,12 +127,13 @@ func (g *collector) collect(tx *table.Txn, now time.Time, limit int) []*pendingD
 		if _, ok := nodes[id]; !ok {
 			nodes[id] = g.nodes.Find(state.Container(tx, id).GetNodes())
 		}
-		t := &pendingDelete{row: row, waiting: map[string]bool{}}
+		block := &pendingDelete{row: row, waiting: map[string]bool{}}
 		for _, n := range nodes[id] {
-			t.waiting[n.Id] = true
+			block.waiting[n.Id] = true
 		}
-		out = append(out, t)
+		out = append(out, block)
 	}
+	// First the rows that earlier steps have kept, then the new ones.
 	kept := g.kept
 	g.kept = nil
 	for _, row := range kept {
@@ -138,7 +143,8 @@ func (g *collector) collect(tx *table.Txn, now time.Time, limit int) []*pendingD
 	}
 	var passed uint64
 	for _, row := range table.Deleted.Scan(tx, nil, table.PositionKey(g.index, g.ordinal)) {
-		if g.behind = len(out) >= limit; g.behind || !g.expired(row, tx.Index(), now) {
+		g.behind = len(out) >= limit
+		if g.behind || !g.expired(row, tx.Index(), now) {
 			break
 		}
 		g.index = row.Index
@@ -159,12 +165,13 @@ type misdated struct {
 // expired reports whether the grace period of a row is over. A wrong clock may have dated the row
 // in the future. Then the period starts when this leader first sees the row.
 func (g *collector) expired(row *ompb.DeletedBlock, applied uint64, now time.Time) bool {
-	dated := now.Add(-g.lag).UnixNano()
+	dated := now.Add(-g.lag).UnixNano() // the earliest that the true time can be
 	if row.DeletedNs <= dated {
 		return row.DeletedNs <= dated-int64(g.grace())
 	}
+	// One record serves for all rows from the future that exist now, up to the applied index of the log.
 	if row.Index > g.met.index {
-		g.met = misdated{applied, now}
+		g.met = misdated{index: applied, at: now}
 	}
 	return now.Sub(g.met.at) >= g.grace()
 }
@@ -174,15 +181,15 @@ func (g *collector) take(pending []*pendingDelete) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.backlog += len(pending)
-	for _, t := range pending {
-		if len(t.waiting) == 0 {
-			g.confirmed = append(g.confirmed, t.row)
+	for _, block := range pending {
+		if len(block.waiting) == 0 {
+			g.confirmed = append(g.confirmed, block.row)
 			continue
 		}
-		for n := range t.waiting {
-			g.unordered[n] = append(g.unordered[n], t)
+		for n := range block.waiting {
+			g.unordered[n] = append(g.unordered[n], block)
 		}
-		g.await(t)
+		g.await(block)
 	}
 }
 
@@ -194,15 +201,15 @@ func (g *collector) replicasChanged(container uint64, added, removed []string) {
 	if len(added) > 0 {
 		g.reopen(container)
 	}
-	for t := range g.waiting[container] {
+	for block := range g.waiting[container] {
 		for _, n := range added {
-			if !t.waiting[n] {
-				t.waiting[n] = true
-				g.unordered[n] = append(g.unordered[n], t)
+			if !block.waiting[n] {
+				block.waiting[n] = true
+				g.unordered[n] = append(g.unordered[n], block)
 			}
 		}
 		for _, n := range removed {
-			g.deleted(t, n)
+			g.deleted(block, n)
 		}
 	}
 }
@@ -220,27 +227,27 @@ func (g *collector) reopen(container uint64) {
 }
 
 // await adds a block to those that wait for a node. The caller holds mu.
-func (g *collector) await(t *pendingDelete) {
-	id := t.row.GetId().GetContainer()
+func (g *collector) await(block *pendingDelete) {
+	id := block.row.GetId().GetContainer()
 	if g.waiting[id] == nil {
 		g.waiting[id] = map[*pendingDelete]bool{}
 	}
-	g.waiting[id][t] = true
+	g.waiting[id][block] = true
 }
 
 // deleted notes that the node no longer holds the block. The caller holds mu.
-func (g *collector) deleted(t *pendingDelete, node string) {
-	if !t.waiting[node] {
+func (g *collector) deleted(block *pendingDelete, node string) {
+	if !block.waiting[node] {
 		return
 	}
-	delete(t.waiting, node)
-	if len(t.waiting) > 0 {
+	delete(block.waiting, node)
+	if len(block.waiting) > 0 {
 		return
 	}
-	g.confirmed = append(g.confirmed, t.row)
-	g.flow.confirm(t)
-	id := t.row.GetId().GetContainer()
-	delete(g.waiting[id], t)
+	g.confirmed = append(g.confirmed, block.row)
+	g.flow.confirm(block)
+	id := block.row.GetId().GetContainer()
+	delete(g.waiting[id], block)
 	if len(g.waiting[id]) == 0 {
 		delete(g.waiting, id)
 	}
@@ -263,10 +270,10 @@ func (g *collector) skipDeadNodes() {
 		return
 	}
 	for _, pending := range g.waiting {
-		for t := range pending {
-			for node := range t.waiting {
+		for block := range pending {
+			for node := range block.waiting {
 				if dead[node] {
-					g.deleted(t, node)
+					g.deleted(block, node)
 				}
 			}
 		}
@@ -276,6 +283,8 @@ func (g *collector) skipDeadNodes() {
 // order queues the orders to datanodes. After an error, the next step continues.
 func (g *collector) order(ctx context.Context) error {
 	for node := range g.unordered {
+		// An order fails as a whole, so blocks in unhealthy replicas get their own. The queue is put into the order of
+		// sending, so that each sent chunk can be cut off its front.
 		healthy, unhealthy := g.splitByHealth(node, g.unordered[node])
 		g.unordered[node] = slices.Concat(healthy, unhealthy)
 		for _, group := range [][]*pendingDelete{healthy, unhealthy} {
@@ -291,18 +300,18 @@ func (g *collector) order(ctx context.Context) error {
 	return nil
 }
 
-func (g *collector) orderNode(ctx context.Context, node string, ts []*pendingDelete) error {
-	blocks := make([]*commonpb.BlockID, len(ts))
-	for i, t := range ts {
-		blocks[i] = t.row.Id
+func (g *collector) orderNode(ctx context.Context, node string, pending []*pendingDelete) error {
+	blocks := make([]*commonpb.BlockID, len(pending))
+	for i, block := range pending {
+		blocks[i] = block.row.Id
 	}
 	failpoint.Hit("om/gc-before-send")
 	msg := &dnpb.Order{What: &dnpb.Order_DeleteBlocks{DeleteBlocks: &dnpb.DeleteBlocks{Blocks: blocks}}}
 	return g.orders.Give(ctx, node, msg, func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		for _, t := range ts {
-			g.deleted(t, node)
+		for _, block := range pending {
+			g.deleted(block, node)
 		}
 	})
 }
@@ -318,11 +327,11 @@ func (g *collector) forget(ctx context.Context) error {
 			return nil
 		}
 		failpoint.Hit("om/gc-after-ack")
-		short := make([]*ompb.DeletedBlock, n)
+		positions := make([]*ompb.DeletedBlock, n)
 		for i, row := range batch {
-			short[i] = &ompb.DeletedBlock{Index: row.Index, Ordinal: row.Ordinal}
+			positions[i] = &ompb.DeletedBlock{Index: row.Index, Ordinal: row.Ordinal}
 		}
-		_, err := g.propose(ctx, ompb.New(&ompb.ForgetDeletedBlocks{Blocks: short}))
+		_, err := g.propose(ctx, ompb.New(&ompb.ForgetDeletedBlocks{Blocks: positions}))
 		if err != nil {
 			return err
 		}

@@ -56,23 +56,26 @@ func (m *Manager) AllocateOrWait(ctx context.Context, req *ompb.AllocateBlocks,
 
 // awaitAllReports holds the first writers after a full store for a moment, while narrow returns true. The datanodes
 // report freed space one after the other. Stripes on the first few of them would need up to twice the space, and a full
-// store has no room to convert such stripes later.
+// store has no space to convert such stripes later.
 func (m *Manager) awaitAllReports(ctx context.Context, narrow func() bool) {
-	for began := time.Now(); m.fullSince.Load() != nil && narrow() && time.Since(began) < allReported; {
-		if !ticks.Sleep(ctx, 100*time.Millisecond) {
+	began := time.Now()
+	for m.fullSince.Load() != nil && narrow() {
+		if time.Since(began) >= allReported || !ticks.Sleep(ctx, 100*time.Millisecond) {
 			return
 		}
 	}
 }
 
-// wouldNarrowStripes reports whether the datanodes with room are enough for a write, but only with fewer data shards
+// wouldNarrowStripes reports whether the datanodes with space are enough for a write, but only with fewer data shards
 // than the default scheme has.
 func (m *Manager) wouldNarrowStripes() bool {
 	scheme := m.alloc.wantedScheme(allocRequest{replication: fleet.ReplicationName(m.cfg.Replication)})
-	roomy := m.view.Usable(nil, m.cfg.MinFree)
-	return roomy > scheme.Parity && roomy < min(scheme.Shards(), m.view.Usable(nil, 0))
+	withSpace := m.view.Usable(nil, m.cfg.MinFree)
+	return withSpace > scheme.Parity && withSpace < min(scheme.Shards(), m.view.Usable(nil, fleet.EvenIfFull))
 }
 
+// awaitSpace repeats try while it fails with DiskFull and space may be about to become free. expected returns how many
+// bytes are on their way.
 func (m *Manager) awaitSpace(ctx context.Context, expected func() uint64,
 	try func() (*ompb.BlockLeases, error)) (*ompb.BlockLeases, error) {
 	for {
@@ -83,6 +86,7 @@ func (m *Manager) awaitSpace(ctx context.Context, expected func() uint64,
 		if !errors.Is(err, ozerr.DiskFull) {
 			return leases, err
 		}
+		// om needs some seconds to notice full disks and to evict history. Until then, expected says nothing.
 		m.fullSince.CompareAndSwap(nil, new(time.Now()))
 		since := m.fullSince.Load()
 		isNoticed := since != nil && time.Since(*since) >= spaceNoticed

@@ -44,16 +44,18 @@ func (f *flow) count(tx *table.Txn, limit int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, row := range table.Deleted.Scan(tx, nil, []byte(f.next)) {
-		if limit--; limit < 0 {
+		if limit <= 0 {
 			break
 		}
+		limit--
 		f.queued += row.Length
 		f.next = string(table.PositionKey(row.Index, row.Ordinal+1))
 	}
 }
 
-// order records a step of the collector. The step has passed rows with that many bytes, up to the key next, and deletes
-// some of them. Readers keep the others.
+// order moves bytes from the queue to the running deletions, after a step of the collector. The step has read the queue
+// up to the row key next. passed is the size of all blocks that it has read, and deleted lists those that no reader
+// keeps.
 func (f *flow) order(next []byte, passed uint64, deleted []*pendingDelete) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -121,7 +123,9 @@ func (m *Manager) Written(now diskspace.Usable) uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	_, unconfirmed := f.deletions()
-	last := sample{time.Now(), now.Capacity, int64(f.ordered-unconfirmed) - int64(now.Free)}
+	// A deletion raises the deleted bytes and the free space alike, so their difference grows only through writes.
+	deleted := f.ordered - unconfirmed
+	last := sample{at: time.Now(), capacity: now.Capacity, consumed: int64(deleted) - int64(now.Free)}
 	f.samples = slices.DeleteFunc(f.samples, func(s sample) bool {
 		return time.Since(s.at) > returnTime || s.capacity != now.Capacity // the loss of a disk is no upload
 	})

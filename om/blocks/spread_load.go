@@ -29,8 +29,10 @@ func (a *allocator) avoidSlow(r allocRequest) allocRequest {
 func (a *allocator) isAsSafe(r, other allocRequest) bool {
 	own := a.view.Candidates(r.excludedNodes, a.cfg.MinFree)
 	others := a.view.Candidates(other.excludedNodes, a.cfg.MinFree)
-	return len(own) >= cmp.Or(r.layout.Shards(), r.factor) && r.losableDisks() >= other.losableDisks() &&
-		r.toleranceOn(own).Covers(other.toleranceOn(others))
+	if width := cmp.Or(r.layout.Shards(), r.factor); len(own) < width {
+		return false
+	}
+	return r.losableDisks() >= other.losableDisks() && r.toleranceOn(own).Covers(other.toleranceOn(others))
 }
 
 // losableDisks returns how many of its copies or shards a block of the request can lose.
@@ -57,6 +59,6 @@ func (a *allocator) rotateDataShards(r allocRequest, ids []string) {
 			dataShards[id]++
 		}
 	}
-	rand.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
+	rand.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] }) // breaks ties
 	slices.SortStableFunc(ids, func(x, y string) int { return cmp.Compare(dataShards[x], dataShards[y]) })
 }

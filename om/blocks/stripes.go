@@ -28,7 +28,7 @@ func (a *allocator) wantedScheme(r allocRequest) ompb.Scheme {
 		func() ompb.Scheme { return fleet.AutoScheme(a.cluster()) })
 }
 
-// NodesPerWrite returns how many datanodes must have room for a write with the default redundancy, if that many work.
+// NodesPerWrite returns how many datanodes must have space for a write with the default redundancy, if that many work.
 func (m *Manager) NodesPerWrite() int {
 	scheme := m.alloc.wantedScheme(allocRequest{replication: fleet.ReplicationName(m.cfg.Replication)})
 	return max(m.alloc.view.Copies(m.cfg.Replication), scheme.Parity+1)
@@ -58,7 +58,7 @@ func (a *allocator) layout(r allocRequest) (ompb.Scheme, error) {
 	return layout, nil
 }
 
-// pickShards chooses the datanodes of a new encoded container: those with the most room, besides what the
+// pickShards chooses the datanodes of a new encoded container: those with the most space, besides what the
 // open containers may still write.
 func (a *allocator) pickShards(r allocRequest) ([]*commonpb.Node, error) {
 	candidates := a.view.Candidates(r.excludedNodes, a.cfg.MinFree)
@@ -68,16 +68,17 @@ func (a *allocator) pickShards(r allocRequest) ([]*commonpb.Node, error) {
 			continue
 		}
 		size := a.size(c)
-		rest := (size - min(size, a.used(c))) / uint64(c.info.Encoding.Data)
+		unwritten := size - min(size, a.used(c))
+		perShard := unwritten / uint64(c.info.Encoding.Data)
 		for i, n := range candidates {
 			if slices.Contains(c.info.Nodes, n.ID) {
-				candidates[i].Remaining -= min(rest, n.Remaining)
+				candidates[i].Remaining -= min(perShard, n.Remaining)
 			}
 		}
 	}
 	a.mu.Unlock()
 	var ids []string
-	for _, n := range fleet.Roomiest(candidates, r.layout) {
+	for _, n := range fleet.SpreadOverEmptiest(candidates, r.layout) {
 		ids = append(ids, n.ID)
 	}
 	a.rotateDataShards(r, ids)

@@ -43,8 +43,11 @@ func (t *Tokens) Renew(ctx context.Context) error {
 	}
 	now := t.keys.clock().Date
 	rotation := t.keys.cfg.TokenKeyRotation
-	if old := t.signer.Load(); old != nil && now.Before(old.until) && old.until.Sub(now) <= rotation {
-		return nil
+	if old := t.signer.Load(); old != nil {
+		clockWentBack := old.until.Sub(now) > rotation
+		if now.Before(old.until) && !clockWentBack {
+			return nil
+		}
 	}
 	rows, keys, err := t.keys.renew(ctx, now)
 	if err != nil {
@@ -52,10 +55,12 @@ func (t *Tokens) Renew(ctx context.Context) error {
 	}
 	newest := len(rows) - 1
 	created := time.Unix(0, rows[newest].CreatedNs)
-	use, until := newest, created.Add(rotation)
-	// After a long stop, the older key may not outlive a token. Datanodes go by the date, even if om doubts it.
-	lasts := newest > 0 && rows[newest-1].ExpiresNs > now.Add(t.keys.cfg.Expiry-blocktoken.Skew).UnixNano()
-	if settled := created.Add(tokenKeySettle); lasts && now.Before(settled) {
+	use := newest
+	until := created.Add(rotation)
+	// The older key signs until the datanodes have the new one. But after a long stop, it may not outlive a token.
+	// Datanodes go by the date, even if om has not confirmed it.
+	olderKeyLasts := newest > 0 && rows[newest-1].ExpiresNs > now.Add(t.keys.cfg.Expiry-blocktoken.Skew).UnixNano()
+	if settled := created.Add(tokenKeySettle); olderKeyLasts && now.Before(settled) {
 		use = newest - 1
 		until = settled
 	}
@@ -69,7 +74,8 @@ func (t *Tokens) SignLeases(list *ompb.BlockLeases, user string) {
 		return
 	}
 	expiry := t.keys.cfg.Expiry
-	minter, expires := t.signer.Load().minter, t.keys.clock().Date.Add(expiry)
+	minter := t.signer.Load().minter
+	expires := t.keys.clock().Date.Add(expiry)
 	list.TokenValidNs = int64(expiry)
 	for _, l := range list.Leases {
 		l.Token = minter.Write(l.Id, list.BlockSize, user, expires)
@@ -81,7 +87,8 @@ func (t *Tokens) SignBlocks(blocks []*commonpb.Block, user string) {
 	if t.keys == nil {
 		return
 	}
-	minter, expires := t.signer.Load().minter, t.keys.clock().Date.Add(t.keys.cfg.Expiry)
+	minter := t.signer.Load().minter
+	expires := t.keys.clock().Date.Add(t.keys.cfg.Expiry)
 	for _, b := range blocks {
 		b.Token = minter.Read(b.Id, user, expires)
 	}

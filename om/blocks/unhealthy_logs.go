@@ -27,15 +27,15 @@ func (g *collector) unhealthyHolders(container uint64) (nodes []string) {
 // splitByHealth separates the blocks in a node's unhealthy logs from the others, because an order fails as a whole.
 func (g *collector) splitByHealth(node string, all []*pendingDelete) (healthy, unhealthy []*pendingDelete) {
 	isUnhealthy := map[uint64]bool{}
-	for _, t := range all {
-		id := t.row.GetId().GetContainer()
+	for _, block := range all {
+		id := block.row.GetId().GetContainer()
 		if _, known := isUnhealthy[id]; !known {
 			isUnhealthy[id] = slices.Contains(g.unhealthyHolders(id), node)
 		}
 		if isUnhealthy[id] {
-			unhealthy = append(unhealthy, t)
+			unhealthy = append(unhealthy, block)
 		} else {
-			healthy = append(healthy, t)
+			healthy = append(healthy, block)
 		}
 	}
 	return healthy, unhealthy
@@ -49,10 +49,10 @@ func (g *collector) skipUnhealthyLogs() {
 	skipped := map[string]bool{}
 	for container, pending := range g.waiting {
 		for _, node := range g.unhealthyHolders(container) {
-			for t := range pending {
-				if t.waiting[node] {
+			for block := range pending {
+				if block.waiting[node] {
 					skipped[node] = true
-					g.deleted(t, node)
+					g.deleted(block, node)
 				}
 			}
 		}
@@ -66,9 +66,9 @@ func (g *collector) skipUnhealthyLogs() {
 // waitingFor returns the blocks whose deletion a node has not confirmed. The caller holds mu.
 func (g *collector) waitingFor(node string) (blocks []*pendingDelete) {
 	for _, pending := range g.waiting {
-		for t := range pending {
-			if t.waiting[node] {
-				blocks = append(blocks, t)
+		for block := range pending {
+			if block.waiting[node] {
+				blocks = append(blocks, block)
 			}
 		}
 	}

@@ -23,12 +23,20 @@ func (a *allocator) due(now time.Time) []uint64 {
 		if _, known := parity[choice]; !known {
 			parity[choice] = a.wantedScheme(allocRequest{replication: c.Replication, scheme: c.Scheme}).Parity
 		}
-		return parity[choice] > max(c.Stripes().Parity, 2) && parity[choice] < healthy
+		has := max(c.Stripes().Parity, 2) // three replicas are as safe as two parity shards
+		return parity[choice] > has && parity[choice] < healthy
 	}
 	for id, c := range a.open {
 		factor, err := fleet.ReplicationFactor(c.info.Replication, a.cfg.Replication)
-		if err == nil && (a.isFull(c) || a.isOld(c, now) || a.needsCompaction(c) || isConcentrated(c.info) ||
-			len(c.info.Nodes) < min(factor, healthy) || a.view.AnyBarred(c.info.Nodes) || lacksParity(c.info)) {
+		if err != nil {
+			continue
+		}
+		lacksReplicas := len(c.info.Nodes) < min(factor, healthy)
+		switch {
+		case a.isFull(c), a.isOld(c, now), a.needsCompaction(c):
+			out = append(out, id)
+		case isConcentrated(c.info), lacksReplicas, a.view.AnyBarred(c.info.Nodes), lacksParity(c.info):
+			// Only closed containers are moved, copied or converted.
 			out = append(out, id)
 		}
 	}
@@ -42,7 +50,9 @@ func (a *allocator) larger(bytes uint64) (ids []uint64) {
 	defer a.mu.Unlock()
 	for id, c := range a.open {
 		used, blocks := a.view.Usage(id, c.info.Nodes)
-		if (max(used, c.used) >= bytes || c.info.Replication == ompb.ReplicationOne) && (blocks > 0 || c.used > 0) {
+		hasData := blocks > 0 || c.used > 0
+		isLargeOrSingle := max(used, c.used) >= bytes || c.info.Replication == ompb.ReplicationOne
+		if hasData && isLargeOrSingle {
 			ids = append(ids, id)
 		}
 	}
@@ -63,7 +73,9 @@ func (a *allocator) size(c *openContainer) uint64 {
 	size := a.cfg.ContainerSize
 	for _, id := range c.info.Nodes {
 		if st := a.view.Status(id); st.Capacity > 0 {
-			size = min(size, largestLog(st)*uint64(max(c.info.Encoding.GetData(), 1)))
+			// A small disk limits its replica or shard, and the container holds that much for each data shard.
+			dataShards := uint64(max(c.info.Encoding.GetData(), 1))
+			size = min(size, largestLog(st)*dataShards)
 		}
 	}
 	return size
@@ -84,7 +96,7 @@ const (
 )
 
 // needsCompaction reports whether a container should close because of its dead bytes. Datanodes compact only closed
-// containers. While there is much room, the threshold is high, because each closing may leave a small file for good.
+// containers. While there is much space, the threshold is high, because each closing may leave a small file for good.
 func (a *allocator) needsCompaction(c *openContainer) bool {
 	for i, id := range c.info.Nodes {
 		r, _ := a.view.Report(id, c.info.Id, c.info.Stripes().Shard(i))
@@ -92,12 +104,15 @@ func (a *allocator) needsCompaction(c *openContainer) bool {
 		dead := r.GetDeadBytes()
 		switch {
 		case r.GetUsedBytes() >= diskspace.CompactableLog() && dead+r.Blocks*deadPerBlock >= trappedDead:
-			return true
+			return true // a full disk could not compact so large a log, so its dead bytes must stay few
 		case dead < leastDead:
-		case dead >= node.Remaining/4,
-			dead >= emptiedDead && r.Blocks == 0,
-			dead >= min(largestLog(node), a.cfg.ContainerSize)/8 && dead >= r.DiskBytes/3:
-			return true
+			continue
+		case dead >= node.Remaining/4:
+			return true // the disk is so full that these bytes matter
+		case dead >= emptiedDead && r.Blocks == 0:
+			return true // nothing has to be copied, and no file is left
+		case dead >= min(largestLog(node), a.cfg.ContainerSize)/8 && dead >= r.DiskBytes/3:
+			return true // the gain is large, both beside a full container and beside what must be copied
 		}
 	}
 	return false
@@ -114,7 +129,8 @@ func (a *allocator) used(c *openContainer) uint64 {
 func (a *allocator) isOld(c *openContainer, now time.Time) bool {
 	bytes, blocks := a.view.Usage(c.info.Id, c.info.Nodes)
 	empty := emptyLog * uint64(max(c.info.Encoding.GetData(), 1))
-	return (blocks > 0 || bytes > empty) && now.Sub(time.Unix(0, c.info.CreatedNs)) >= a.cfg.OpenMax
+	hasData := blocks > 0 || bytes > empty
+	return hasData && now.Sub(time.Unix(0, c.info.CreatedNs)) >= a.cfg.OpenMax
 }
 
 // emptyLog is larger than the log of a container without data.

@@ -13,15 +13,16 @@ type Contents struct {
 func (v *View) Contents() (sum Contents) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	blocks := map[uint64]uint64{}
+	blocks := map[uint64]uint64{} // bytes by container, counted once however many copies there are
 	living := map[string]bool{}
 	add := func(r *dnpb.ContainerReport, dataShards uint32) {
-		sum.Live = sum.Live + spaceOf(r) - r.DeadBytes
-		sum.Dead = sum.Dead + r.DeadBytes
+		sum.Live += spaceOf(r) - r.DeadBytes
+		sum.Dead += r.DeadBytes
 		blocks[r.Id] = max(blocks[r.Id], r.UsedBytes*uint64(dataShards))
 	}
 	for id, n := range v.nodes {
-		if living[id] = v.healthOf(id) != Dead; living[id] {
+		if v.healthOf(id) != Dead {
+			living[id] = true
 			sum.Metadata += n.last.MetadataBytes
 			for _, r := range n.containers {
 				add(r, 1)

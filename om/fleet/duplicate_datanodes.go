@@ -54,16 +54,18 @@ func NewProcesses(stale time.Duration, now func() time.Time) *Processes {
 func (i *Processes) Admit(hb *dnpb.Heartbeat, closed <-chan struct{}) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	id, now := hb.Node.Id, i.now()
+	id := hb.Node.Id
+	now := i.now()
 	n := i.nodes[id]
-	if n != nil && n.number != hb.Process && n.running(now, i.stale) {
+	isRival := n != nil && n.number != hb.Process
+	if isRival && n.running(now, i.stale) {
 		return n.refuse(hb)
 	}
-	if n != nil && n.clone == hb.Node.Address && n.clone != "" && now.Sub(n.seen) < cloneBan {
+	if n != nil && n.bansClone(hb.Node.Address, now) {
 		return ozerr.New(ozerr.Unavailable, "datanode %s at %s has run beside its twin at %s, "+
 			"and takes over only if that twin stays away for %s", id, n.clone, n.address, cloneBan)
 	}
-	if n == nil || n.number != hb.Process {
+	if n == nil || isRival {
 		n = &process{number: hb.Process}
 		i.nodes[id] = n
 	}
@@ -74,6 +76,13 @@ func (i *Processes) Admit(hb *dnpb.Heartbeat, closed <-chan struct{}) error {
 	return nil
 }
 
+// bansClone reports whether an address is that of a known clone of the process, and is still refused.
+func (n *process) bansClone(address string, now time.Time) bool {
+	isClone := n.clone != "" && n.clone == address
+	return isClone && now.Sub(n.seen) < cloneBan
+}
+
+// running reports whether the process has an open connection, and has sent a heartbeat recently.
 func (n *process) running(now time.Time, stale time.Duration) bool {
 	select {
 	case <-n.closed:
@@ -83,6 +92,8 @@ func (n *process) running(now time.Time, stale time.Duration) bool {
 	}
 }
 
+// refuse returns the error for a second process of the datanode. That process may be a restart, so it only has to wait
+// until further heartbeats prove that the admitted process n still runs.
 func (n *process) refuse(hb *dnpb.Heartbeat) error {
 	if n.rival != hb.Process {
 		n.rival = hb.Process

@@ -27,10 +27,10 @@ func DomainOf(n *commonpb.Node) FailureDomain {
 // Exposure says how much of a container the loss of a single failure domain would destroy, if its replicas are in
 // these failure domains. The best value is 0: no two replicas share a machine, and not all are in one rack.
 func Exposure(replicas []FailureDomain) int {
-	shared := 0
+	shared := 0 // the most replicas that share a machine with any one replica
 	oneRack := len(replicas) > 1
 	for _, p := range replicas {
-		here := -1
+		here := -1 // the loop also counts p itself
 		for _, q := range replicas {
 			if q == p {
 				here++
@@ -40,7 +40,7 @@ func Exposure(replicas []FailureDomain) int {
 		oneRack = oneRack && p.Rack == replicas[0].Rack
 	}
 	if oneRack {
-		shared += len(replicas)
+		shared += len(replicas) // worse than any sharing of machines in several racks
 	}
 	return shared
 }
@@ -82,12 +82,18 @@ func added(shards []FailureDomain, p FailureDomain, parity int) int {
 			rack++
 		}
 	}
-	sum := machine<<8 + rack // a scheme has fewer than 256 pairs of shards
+	// Each criterion has its own byte, and so outweighs all lesser ones: a scheme has fewer than 256 pairs of shards.
+	const (
+		sharesMachine      = 1 << 8
+		rackLossIsFatal    = 1 << 16
+		machineLossIsFatal = 1 << 24
+	)
+	sum := machine*sharesMachine + rack
 	if machine >= parity {
-		sum += 1 << 24
+		sum += machineLossIsFatal
 	}
 	if rack >= parity {
-		sum += 1 << 16
+		sum += rackLossIsFatal
 	}
 	return sum
 }
@@ -126,7 +132,8 @@ func countPerDomain(domains []FailureDomain) (machines, racks map[FailureDomain]
 func losable(shards map[FailureDomain]int, parity int) (n int) {
 	counts := slices.Sorted(maps.Values(shards))
 	for _, count := range slices.Backward(counts) {
-		if parity -= count; parity >= 0 {
+		parity -= count
+		if parity >= 0 {
 			n++
 		}
 	}

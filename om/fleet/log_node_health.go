@@ -31,6 +31,7 @@ func (w *Watch) Update(nodes *Registry, view *View) {
 	}
 }
 
+// observe logs what has changed about one datanode since the last call.
 func (w *Watch) observe(now Status, opState ompb.NodeState) {
 	was := w.nodes[now.ID]
 	if was == nil {
@@ -38,7 +39,8 @@ func (w *Watch) observe(now Status, opState ompb.NodeState) {
 		w.nodes[now.ID] = was
 	}
 	// A datanode that has not sent a heartbeat to this new leader yet looks stale.
-	if now.Health != was.health && (!now.Seen.IsZero() || now.Health == Dead) {
+	isHealthKnown := !now.Seen.IsZero() || now.Health == Dead
+	if isHealthKnown && now.Health != was.health {
 		was.health = now.Health
 		w.healthChanged(now)
 	}
@@ -59,7 +61,8 @@ func (w *Watch) observe(now Status, opState ompb.NodeState) {
 	}
 }
 
-// healthChanged gives no warning, because the problem of the status is logged once for all datanodes.
+// healthChanged logs the new health of a datanode. That is no warning, because package problems already warns once for
+// all datanodes that are down.
 func (w *Watch) healthChanged(now Status) {
 	switch now.Health {
 	case Stale:

@@ -103,8 +103,11 @@ func (o *Orders) end(nodeID string, id uint64, failed bool) *order {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	ord := o.byNode[nodeID][id]
-	if ord == nil || (failed && ord.failed == nil) {
+	if ord == nil {
 		return nil
+	}
+	if failed && ord.failed == nil {
+		return nil // nobody handles the failure, so the order stays pending
 	}
 	delete(o.byNode[nodeID], id)
 	return ord

@@ -25,7 +25,7 @@ type Request struct {
 	Want    int      // replicas
 	Min     int      // Pick fails if there are fewer
 	Exclude []string // node ids
-	Room    uint64   // bytes a node must have left
+	Margin  uint64   // see diskspace.Settings.UploadMargin
 }
 
 // Pick chooses healthy nodes for a new container: at most Want, and at least Min. Errors: DiskFull if
@@ -38,17 +38,19 @@ func (v *View) Pick(r Request) ([]*commonpb.Node, error) {
 	healthy := 0
 	full := 0
 	for id, n := range v.nodes {
-		switch {
-		case !v.works(id):
+		if !v.works(id) {
 			continue
+		}
+		healthy++
+		switch {
 		case slices.Contains(r.Exclude, id):
-		case !n.takesUploads(r.Room):
+			continue
+		case !n.takesUploads(r.Margin):
 			full++
 		default:
 			c := Candidate{ID: id, Domain: DomainOf(n.last.Node), Remaining: n.last.Remaining}
 			candidates = append(candidates, c)
 		}
-		healthy++
 	}
 	if len(candidates) < r.Min {
 		code := ozerr.Unavailable
@@ -95,6 +97,7 @@ func choose(candidates []Candidate, n int, existing []FailureDomain, intn func(i
 	return chosen
 }
 
+// betterOfTwo draws two different candidates at random, and returns the one with more free space.
 func betterOfTwo(pool []Candidate, intn func(int) int) Candidate {
 	i := intn(len(pool))
 	if len(pool) == 1 {
@@ -102,7 +105,7 @@ func betterOfTwo(pool []Candidate, intn func(int) int) Candidate {
 	}
 	j := intn(len(pool) - 1)
 	if j >= i {
-		j++
+		j++ // skips i
 	}
 	if pool[j].Remaining > pool[i].Remaining {
 		return pool[j]

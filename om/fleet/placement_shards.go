@@ -19,12 +19,12 @@ func Spread(candidates []Candidate, n int, existing []FailureDomain, parity int,
 // BestDomains returns the failure domains of the shards of a scheme if they are spread over the candidates. It
 // returns fewer failure domains than shards if there are too few candidates.
 func BestDomains(candidates []Candidate, s ompb.Scheme) []FailureDomain {
-	return Domains(Roomiest(candidates, s))
+	return Domains(SpreadOverEmptiest(candidates, s))
 }
 
-// Roomiest spreads the shards of a scheme over the candidates. Of equally safe ones, it takes those with the most room,
+// SpreadOverEmptiest spreads the shards of a scheme over the candidates. Of equally safe ones, it takes the emptiest,
 // so that disks become full at the same time, and stripes stay wide for as long as possible.
-func Roomiest(candidates []Candidate, s ompb.Scheme) []Candidate {
+func SpreadOverEmptiest(candidates []Candidate, s ompb.Scheme) []Candidate {
 	sorted := slices.SortedStableFunc(slices.Values(candidates), func(a, b Candidate) int {
 		return cmp.Compare(b.Remaining, a.Remaining)
 	})
@@ -44,11 +44,11 @@ func Widest(candidates []Candidate, wanted ompb.Scheme, least Tolerance) ompb.Sc
 }
 
 // Candidates returns the nodes that Usable counts, ordered by id.
-func (v *View) Candidates(exclude []string, room uint64) (list []Candidate) {
+func (v *View) Candidates(exclude []string, margin uint64) (list []Candidate) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for id, n := range v.nodes {
-		if v.usable(id, room) && !slices.Contains(exclude, id) {
+		if v.usable(id, margin) && !slices.Contains(exclude, id) {
 			list = append(list, Candidate{ID: id, Domain: DomainOf(n.last.Node), Remaining: n.last.Remaining})
 		}
 	}

@@ -126,10 +126,10 @@ func TestPick(t *testing.T) {
 		{name: "fewer than needed", nodes: map[string]uint64{"a": 9}, req: Request{Want: 3, Min: 2}},
 		{name: "none", req: Request{Want: 1, Min: 1}},
 		{name: "excluded", nodes: map[string]uint64{"a": 9, "b": 9, "c": 9}, req: Request{Want: 3, Min: 2, Exclude: []string{"b"}}, want: 2, without: "b"},
-		{name: "full", nodes: map[string]uint64{"a": 9, "b": 1, "c": 9}, req: Request{Want: 3, Min: 2, Room: 5}, want: 2, without: "b"},
-		{name: "too many are full", nodes: map[string]uint64{"a": 9, "b": 1, "c": 1}, req: Request{Want: 3, Min: 2, Room: 5}, err: ozerr.DiskFull},
-		{name: "full or excluded", nodes: map[string]uint64{"a": 9, "b": 9, "c": 1}, req: Request{Want: 3, Min: 2, Room: 5, Exclude: []string{"b"}}},
-		{name: "full, and too few anyway", nodes: map[string]uint64{"a": 1}, req: Request{Want: 3, Min: 2, Room: 5}},
+		{name: "full", nodes: map[string]uint64{"a": 9, "b": 1, "c": 9}, req: Request{Want: 3, Min: 2, Margin: 5}, want: 2, without: "b"},
+		{name: "too many are full", nodes: map[string]uint64{"a": 9, "b": 1, "c": 1}, req: Request{Want: 3, Min: 2, Margin: 5}, err: ozerr.DiskFull},
+		{name: "full or excluded", nodes: map[string]uint64{"a": 9, "b": 9, "c": 1}, req: Request{Want: 3, Min: 2, Margin: 5, Exclude: []string{"b"}}},
+		{name: "full, and too few anyway", nodes: map[string]uint64{"a": 1}, req: Request{Want: 3, Min: 2, Margin: 5}},
 		{name: "stale", nodes: map[string]uint64{"a": 9, "b": 9, "c": 9}, stale: []string{"c"}, req: Request{Want: 3, Min: 2}, want: 2, without: "c"},
 	}
 	for _, tt := range tests {

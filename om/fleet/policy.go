@@ -34,19 +34,23 @@ func (p Policy) Layout(d Datanodes) (_ ompb.Scheme, ok bool) {
 	if p.Scheme == replicas {
 		return replicas, true
 	}
+	// New blocks must survive as many lost machines and racks as the wanted scheme would in the whole cluster.
 	tolerance := ToleranceOf(BestDomains(d.Cluster, p.Scheme), p.Scheme.Parity)
 	if p.AcrossMachines {
 		tolerance.Machines = max(tolerance.Machines, 1)
 	}
 	widest := Widest(d.Writable, p.Scheme, tolerance)
 	switch {
-	case widest == ompb.Scheme{Data: 1, Parity: 2}:
+	case widest == ompb.Scheme{Data: 1, Parity: 2}: // that is the same as three replicas
 		return replicas, true
-	case widest.Data > 0 || p.Scheme.Parity <= 2:
+	case widest.Data > 0:
 		return widest, true
+	case p.Scheme.Parity <= 2: // no stripe fits, and three replicas are as safe
+		return replicas, true
 	case len(d.Writable) > p.Scheme.Parity: // whole copies are as safe as is possible now
 		return p.Scheme.Copies(), true
 	}
+	// Replicas are less safe than the wanted scheme. Failed datanodes excuse that, but full ones do not.
 	return replicas, d.Working <= p.Scheme.Parity
 }
 
@@ -68,6 +72,7 @@ func (p Policy) LeastAcks(layout ompb.Scheme, domains []FailureDomain) int {
 		copies[machine]++
 		most = max(most, copies[machine])
 	}
+	// Without the machine that has the most copies, one replica or a full set of data shards must be left.
 	return most + max(layout.Data, 1)
 }
 
@@ -75,7 +80,7 @@ func (p Policy) LeastAcks(layout ompb.Scheme, domains []FailureDomain) int {
 func (p Policy) Place(layout ompb.Scheme, d Datanodes, intn func(int) int) []Candidate {
 	var chosen []Candidate
 	if layout.Shards() > 0 {
-		chosen = Roomiest(d.Writable, layout)
+		chosen = SpreadOverEmptiest(d.Writable, layout)
 	} else {
 		chosen = Choose(d.Writable, p.Replicas, nil, intn)
 	}

@@ -40,7 +40,7 @@ func (r *Racks) Locate(n *commonpb.Node) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	err := r.refresh()
-	if err != nil && r.failed == nil { // every heartbeat gets here
+	if err != nil && r.failed == nil { // warn only once, because every heartbeat gets here
 		r.log.Warn().Err(err).Msg("the racks stay as they were")
 	}
 	r.failed = err

@@ -50,7 +50,7 @@ func (v *View) Shards(container uint64) []Shard {
 // Report is like Replica, for a replica or a shard.
 func (v *View) Report(nodeID string, container uint64, id dnpb.Shard) (r *dnpb.ContainerReport, known bool) {
 	r, known = v.Replica(nodeID, container)
-	if id == 0 {
+	if id == 0 { // a whole replica
 		return r, known
 	}
 	for _, sh := range v.Shards(container) {
@@ -73,7 +73,7 @@ func (v *View) ShardGone(nodeID string, container uint64, id dnpb.Shard) {
 // setShard replaces what is known of a shard; nil removes it. The caller holds mu.
 func (v *View) setShard(nodeID string, at heldShard, sh *Shard) {
 	n := v.nodes[nodeID]
-	list := slices.Clone(v.shards[at.container])
+	list := slices.Clone(v.shards[at.container]) // callers of Shards read the old list without the lock
 	i, found := slices.BinarySearchFunc(list, at.id, func(sh Shard, id dnpb.Shard) int {
 		return cmp.Or(cmp.Compare(sh.Node, nodeID), cmp.Compare(sh.ID(), id))
 	})

@@ -44,6 +44,7 @@ func (v *View) healthOf(id string) Health {
 	if n := v.nodes[id]; n != nil {
 		return v.health(now - n.heard)
 	}
+	// The node has been silent for as long as this om has run.
 	if v.health(now) == Dead {
 		return Dead
 	}
@@ -93,7 +94,7 @@ func (v *View) WatchPauses(ctx context.Context) {
 func (v *View) noteAwake() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.runningTime()
+	v.runningTime() // records a pause that has just ended
 	v.awake = v.now()
 }
 
@@ -102,6 +103,7 @@ func (v *View) noteAwake() {
 func (v *View) runningTime() time.Duration {
 	now := v.now()
 	if !v.awake.IsZero() {
+		// WatchPauses wakes up every third of StaleAfter, so a gap of half of it means that the process stood still.
 		if gap := now.Sub(v.awake); gap > v.cfg.StaleAfter/2 {
 			v.paused += gap
 		}

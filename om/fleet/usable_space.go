@@ -18,8 +18,8 @@ type Filling struct {
 	Left    uint64 // free space that placement cannot use
 }
 
-// Fill stores large objects on working datanodes until an upload would fail. Each needs its Capacity, and its Remaining
-// is what uploads may use there. cluster is as in Datanodes.
+// Fill simulates uploads of large objects until one would fail, and returns how much has fitted. Each working datanode
+// needs its Capacity, and its Remaining is what uploads may use there. cluster is as in Datanodes.
 func (p Policy) Fill(cluster, working []Candidate) (f Filling) {
 	var capacity uint64
 	for _, n := range working {
@@ -28,13 +28,19 @@ func (p Policy) Fill(cluster, working []Candidate) (f Filling) {
 	}
 	// Like a container, a step takes a share of the smallest chosen disk. The average disk is full after this many
 	// steps. Among many disks the errors of the steps cancel out, so fewer are enough.
-	steps := min(max(1536/max(len(working), 1), 2), 192)
+	const (
+		stepsOfAllDisks = 1536
+		fewestSteps     = 2
+		mostSteps       = 192
+	)
+	steps := min(max(stepsOfAllDisks/max(len(working), 1), fewestSteps), mostSteps)
 	share := float64(f.Left) / float64(max(capacity, 1)) / float64(steps)
 	random := rand.New(rand.NewPCG(1, 1)) // the same disks always give the same figure
 	d := Datanodes{Cluster: cluster, Working: len(working), Writable: slices.Clone(working)}
 	for {
 		d.Writable = slices.DeleteFunc(d.Writable, func(n Candidate) bool { return n.Remaining == 0 })
 		layout, ok := p.Layout(d)
+		// The layout stays the same until a datanode is full.
 		for hasFilledOne := false; !hasFilledOne; {
 			chosen := p.Place(layout, d, random.IntN)
 			if !ok || chosen == nil {
@@ -57,7 +63,7 @@ func nextShard(chosen []Candidate, share float64, hasChoice bool) uint64 {
 	bytes := chosen[0].Remaining
 	for _, n := range chosen {
 		bytes = min(bytes, n.Remaining)
-		if hasChoice {
+		if hasChoice { // otherwise the same datanodes would be chosen until one is full
 			bytes = min(bytes, uint64(share*float64(n.Capacity))+1)
 		}
 	}
@@ -91,12 +97,13 @@ const estimatesKept = 12
 
 // Usable returns the usable space on some datanodes. margin is diskspace.Settings.UploadMargin.
 func (e *Estimator) Usable(p Policy, cluster []Candidate, nodes []Status, margin uint64) Usable {
+	// The datanodes are filled three times: as if they were empty, as they are now, and only within their margins.
 	var empty, now, margins []Candidate
 	for _, n := range nodes {
 		if n.Capacity == 0 || AllFailed(n.Disks) {
 			continue
 		}
-		sharers := uint64(1 + len(Neighbours(n, nodes)))
+		sharers := uint64(1 + len(Neighbours(n, nodes))) // datanodes on one file system get equal parts of it
 		part := func(bytes int64) Candidate {
 			remaining := uint64(max(bytes, 0)) / sharers
 			return Candidate{ID: n.ID, Domain: DomainOf(n.Node), Remaining: remaining, Capacity: n.Capacity / sharers}
@@ -130,7 +137,7 @@ func (e *Estimator) fill(p Policy, cluster, working []Candidate) Filling {
 		i = len(e.recent) - 1
 	}
 	found := e.recent[i]
-	e.recent = slices.Insert(slices.Delete(e.recent, i, i+1), 0, found)
+	e.recent = slices.Insert(slices.Delete(e.recent, i, i+1), 0, found) // moves it to the front
 	return found.Filling
 }
 
@@ -157,7 +164,9 @@ func shareFileSystem(a, b Status) bool {
 	}
 	for _, x := range a.Disks {
 		for _, y := range b.Disks {
-			if x.Device != 0 && x.Device == y.Device && !x.Failed && !y.Failed {
+			isSameDevice := x.Device != 0 && x.Device == y.Device // 0: unknown
+			bothWork := !x.Failed && !y.Failed
+			if isSameDevice && bothWork {
 				return true
 			}
 		}

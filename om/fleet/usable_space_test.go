@@ -82,7 +82,7 @@ func placeUntilFull(disks []Candidate, wanted ompb.Scheme) (stored uint64) {
 		if scheme.Data == 0 {
 			return stored
 		}
-		for _, chosen := range Roomiest(roomy, scheme) {
+		for _, chosen := range SpreadOverEmptiest(roomy, scheme) {
 			disks[slices.Index(disks, chosen)].Remaining--
 		}
 		stored += uint64(scheme.Data)

@@ -49,7 +49,7 @@ type View struct {
 type node struct {
 	last       *dnpb.Heartbeat // only its scalar fields and disks are used
 	seen       time.Time
-	heard      time.Duration // the View.runningTime at that moment
+	heard      time.Duration // the View.runningTime of that heartbeat
 	restarted  time.Time     // when last.Process took the place of another process
 	full       bool          // a full container report has come
 	containers map[uint64]*dnpb.ContainerReport
@@ -67,10 +67,13 @@ func spaceOf(r *dnpb.ContainerReport) uint64 { return max(r.GetUsedBytes(), r.Ge
 // which may be wrong. So when the successor is silent, heartbeats of the former process count again.
 // Otherwise a running datanode could stay dead here until it restarts.
 func (n *node) late(hb *dnpb.Heartbeat, silent bool) bool {
-	if n == nil || n.last == nil || hb.Process == 0 {
+	isFirst := n == nil || n.last == nil
+	if isFirst || hb.Process == 0 {
 		return false
 	}
-	return (hb.Process == n.former && !silent) || (hb.Process == n.last.Process && hb.Sequence < n.last.Sequence)
+	isOfReplacedProcess := hb.Process == n.former && !silent
+	isOvertaken := hb.Process == n.last.Process && hb.Sequence < n.last.Sequence
+	return isOfReplacedProcess || isOvertaken
 }
 
 // Late reports whether a newer heartbeat of the datanode has already arrived.
@@ -118,15 +121,18 @@ func (v *View) Heartbeat(hb *dnpb.Heartbeat) (wantFull bool) {
 		n = &node{containers: map[uint64]*dnpb.ContainerReport{}, shards: map[heldShard]struct{}{}}
 		v.nodes[id] = n
 	}
-	woke := n.last == nil || v.healthOf(id) != Healthy
-	if n.late(hb, woke) {
+	wasSilent := n.last == nil || v.healthOf(id) != Healthy
+	if n.late(hb, wasSilent) {
 		return !n.full
 	}
 	if n.last != nil && n.last.Process != hb.Process {
-		n.former, n.full = n.last.Process, false // changes from one process do not apply to another's report
+		n.former = n.last.Process
+		n.full = false // changes from one process do not apply to another's report
 		n.restarted = now
 	}
-	n.last, n.seen, n.heard = hb, now, v.runningTime()
+	n.last = hb
+	n.seen = now
+	n.heard = v.runningTime()
 	shards := shardsOf(hb)
 	if hb.FullReport {
 		n.full = true
@@ -138,7 +144,7 @@ func (v *View) Heartbeat(hb *dnpb.Heartbeat) (wantFull bool) {
 	for _, c := range hb.Containers {
 		v.setReplica(id, c.Id, c)
 	}
-	if woke {
+	if wasSilent { // wake the allocations that wait for datanodes
 		close(v.changed)
 		v.changed = make(chan struct{})
 	}
@@ -182,7 +188,8 @@ func (v *View) setReplica(nodeID string, id uint64, r *dnpb.ContainerReport) {
 	if v.holders[id] == nil {
 		v.holders[id] = map[string]struct{}{}
 	}
-	n.containers[id], v.holders[id][nodeID] = r, struct{}{}
+	n.containers[id] = r
+	v.holders[id][nodeID] = struct{}{}
 }
 
 // maxTouched bounds View.touched on an om that no longer leads.
@@ -195,7 +202,7 @@ func (v *View) touch(id uint64, last, r *dnpb.ContainerReport) {
 	}
 	v.touched[id] = true
 	if len(v.touched) > maxTouched {
-		v.touched = nil
+		v.touched = nil // "unknown", which bounds the memory of an om that no longer calls TakeTouched
 	}
 }
 
@@ -309,9 +316,9 @@ func (s Status) Space(margin uint64) diskspace.Datanode {
 	return diskspace.Datanode{Capacity: s.Capacity, Used: s.Used, Remaining: s.Remaining, UploadMargin: margin}
 }
 
-// HasDisk reports whether one of its disks works and has room bytes left.
-func (s Status) HasDisk(room uint64) bool {
-	return slices.ContainsFunc(s.Disks, func(d *dnpb.Disk) bool { return !d.Failed && d.Remaining >= room })
+// HasDisk reports whether one of its disks works and has minFree bytes left.
+func (s Status) HasDisk(minFree uint64) bool {
+	return slices.ContainsFunc(s.Disks, func(d *dnpb.Disk) bool { return !d.Failed && d.Remaining >= minFree })
 }
 
 // Status returns what the view knows of one node.
@@ -398,40 +405,46 @@ func (v *View) Usage(container uint64, nodeIDs []string) (bytes, blocks uint64) 
 	return bytes, blocks
 }
 
-// AllUsable reports whether all nodes are healthy and not barred, and have room bytes left.
-func (v *View) AllUsable(nodeIDs []string, room uint64) bool {
+// EvenIfFull is the margin with which Usable, AllUsable and Candidates accept every working node, with or without free
+// space. Any other margin is diskspace.Settings.UploadMargin.
+const EvenIfFull = 0
+
+// AllUsable reports whether all nodes are healthy and not barred, and have space for uploads.
+func (v *View) AllUsable(nodeIDs []string, margin uint64) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return !slices.ContainsFunc(nodeIDs, func(id string) bool { return !v.usable(id, room) })
+	return !slices.ContainsFunc(nodeIDs, func(id string) bool { return !v.usable(id, margin) })
 }
 
-// Usable returns how many nodes are healthy and neither barred nor excluded, and have room bytes left.
-func (v *View) Usable(exclude []string, room uint64) int {
+// Usable returns how many nodes are healthy and neither barred nor excluded, and have space for uploads.
+func (v *View) Usable(exclude []string, margin uint64) int {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	n := 0
 	for id := range v.nodes {
-		if v.usable(id, room) && !slices.Contains(exclude, id) {
+		if v.usable(id, margin) && !slices.Contains(exclude, id) {
 			n++
 		}
 	}
 	return n
 }
 
-func (v *View) usable(id string, room uint64) bool {
-	return v.works(id) && v.nodes[id].takesUploads(room)
+func (v *View) usable(id string, margin uint64) bool {
+	return v.works(id) && v.nodes[id].takesUploads(margin)
 }
 
-// works reports whether a node would take blocks if it had room.
+// works reports whether a node would take blocks if it had space.
 func (v *View) works(id string) bool {
-	return v.healthOf(id) == Healthy && !v.barred[id] && !AllFailed(v.nodes[id].last.Disks)
+	isAvailable := v.healthOf(id) == Healthy && !v.barred[id]
+	return isAvailable && !AllFailed(v.nodes[id].last.Disks)
 }
 
 // AllFailed reports whether all disks of a datanode have failed or do not respond. Such a datanode still sends
 // heartbeats, without free space, but must not pass for full.
 func AllFailed(disks []*dnpb.Disk) bool {
 	return len(disks) > 0 && !slices.ContainsFunc(disks, func(d *dnpb.Disk) bool {
-		return !d.Failed && (d.Reason == "" || d.Reason == dnpb.NoInodes)
+		responds := d.Reason == "" || d.Reason == dnpb.NoInodes // a disk without inodes is only full
+		return !d.Failed && responds
 	})
 }
 
@@ -453,7 +466,7 @@ func (v *View) UsableDisks(margin uint64) (disks int) {
 		if !v.usable(id, margin) {
 			continue
 		}
-		devices := map[uint64]bool{}
+		devices := map[uint64]bool{} // directories on one file system count as one disk
 		for _, d := range n.last.Disks {
 			if !d.Failed && isBeforeFull(d.Capacity, d.Remaining, margin) {
 				devices[d.Device] = true
