@@ -23,6 +23,8 @@ func (id blockID) message() *commonpb.BlockID {
 // content returns what a block's row and each of its objects say about its bytes.
 func (b block) content() []byte { return binary.BigEndian.AppendUint32(numberBytes(b.length), b.crc) }
 
+// block enters the row of a block into the ledger. A block without references must be queued for deletion. Any other
+// must be used as often as its count says.
 func (p *pass) block(row, value []byte) error {
 	b, err := decodeBlock(row, value)
 	if err != nil {
@@ -33,8 +35,8 @@ func (p *pass) block(row, value []byte) error {
 		return nil
 	}
 	p.newest = blockID{max(p.newest.container, b.container), max(p.newest.local, b.local)}
-	p.blocks = p.blocks + 1
-	p.bytes = p.bytes + b.length
+	p.blocks++
+	p.bytes += b.length
 	p.ledger.state(blockTable, row, b.content(), int64(b.references))
 	return nil
 }
@@ -47,6 +49,7 @@ func (p *pass) reference(row []byte) error {
 	return nil
 }
 
+// deletedBlock enters a row of the queue of deleted blocks into the ledger.
 func (p *pass) deletedBlock(row, value []byte) error {
 	var d ompb.DeletedBlock
 	if err := proto.Unmarshal(value, &d); err != nil {
@@ -54,11 +57,12 @@ func (p *pass) deletedBlock(row, value []byte) error {
 	}
 	id := blockID{d.Id.GetContainer(), d.Id.GetLocal()}
 	if a := p.ledger.state(deletedTable, id.bytes(), nil, 1); a != nil {
-		a.sources = append(a.sources, slices.Clone(row))
+		a.sources = append(a.sources, slices.Clone(row)) // to be removed if the block turns out to be in use
 	}
 	return nil
 }
 
+// container checks the id and the datanodes in the row of a container.
 func (p *pass) container(row, value []byte) error {
 	var c ompb.ContainerInfo
 	if err := proto.Unmarshal(value, &c); err != nil || len(row) != idSize {
@@ -69,10 +73,14 @@ func (p *pass) container(row, value []byte) error {
 	if c.Id != id || id >= nextID(p.rows, "container") {
 		p.invalid("", "container %d has an id that the metadata server has not given to it", id)
 	}
-	if len(slices.Compact(slices.Sorted(slices.Values(c.Nodes)))) != len(c.Nodes) {
+	distinctNodes := slices.Compact(slices.Sorted(slices.Values(c.Nodes)))
+	if len(distinctNodes) != len(c.Nodes) {
 		p.invalid("", "container %d names a datanode twice", id)
 	}
-	if e := c.Encoding; e != nil && (e.Data == 0 || int(e.Data+e.Parity) != len(c.Nodes)) {
+	if c.Encoding == nil {
+		return nil
+	}
+	if e := c.Encoding; e.Data == 0 || int(e.Data+e.Parity) != len(c.Nodes) {
 		p.invalid("", "container %d has %d datanodes for %d+%d shards", id, len(c.Nodes), e.Data, e.Parity)
 	}
 	return nil
@@ -84,7 +92,8 @@ func (p *pass) missingBlocks(row, value []byte) error {
 	if err := proto.Unmarshal(value, &m); err != nil || len(row) != idSize {
 		return cmp.Or(err, errMalformed)
 	}
-	if m.Container != number(row) || len(m.Locals) == 0 || !slices.IsSorted(m.Locals) {
+	isValidList := len(m.Locals) > 0 && slices.IsSorted(m.Locals)
+	if m.Container != number(row) || !isValidList {
 		p.invalid("", "the list of missing blocks of container %d is misplaced, empty or out of order", number(row))
 	}
 	return nil
@@ -100,23 +109,26 @@ type blockFacts struct {
 	mend                       *ompb.BlockMend
 }
 
+// gatherBlockFacts sums up the ledger's accounts of one block. In each account, expected is how often objects need the
+// fact, and stated is how often the account's table has it.
 func gatherBlockFacts(id blockID, accounts []*account) blockFacts {
 	f := blockFacts{mend: &ompb.BlockMend{Id: id.message()}}
 	for _, a := range accounts {
 		switch a.table {
 		case referenceTable:
-			f.holders = f.holders + a.expected
-			f.references = f.references + a.stated
+			f.holders += a.expected
+			f.references += a.stated
 			if a.expected == 0 {
 				f.lostHolders = append(f.lostHolders, []byte(a.detail))
 				continue
 			}
 			f.names = append(f.names, a.holder)
+			// The correction names each missing reference row, and always at least one reference.
 			if a.stated == 0 || len(f.mend.References) == 0 {
 				f.mend.References = append(f.mend.References, []byte(a.detail))
 			}
 		case blockTable:
-			f.count = f.count + a.stated
+			f.count += a.stated
 			f.otherContent = f.otherContent || a.expected == 0
 			f.contents += int(min(a.expected, 1))
 		case deletedTable:
@@ -133,7 +145,8 @@ func (p *pass) explainBlock(id blockID, accounts []*account) {
 	f := gatherBlockFacts(id, accounts)
 	text := fmt.Sprintf("block %v: used by %d, reference rows %d, count %d, queued for deletion %d times",
 		id, f.holders, f.references, f.count, len(f.mend.Queued))
-	disputed := f.contents > 1 || (f.holders > 0 && f.otherContent)
+	rowDiffersFromObjects := f.holders > 0 && f.otherContent
+	disputed := f.contents > 1 || rowDiffersFromObjects
 	if disputed {
 		text += "; the rows differ in its length or its checksum"
 	}
@@ -147,7 +160,8 @@ func (p *pass) explainBlock(id blockID, accounts []*account) {
 	for _, name := range f.names {
 		p.name(finding, name)
 	}
-	if f.holders > 0 && !disputed && len(f.lostHolders) == 0 {
+	isUnambiguous := !disputed && len(f.lostHolders) == 0
+	if f.holders > 0 && isUnambiguous {
 		p.mend.Blocks = append(p.mend.Blocks, f.mend)
 		p.mendable[finding] = true
 	}

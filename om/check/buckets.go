@@ -38,15 +38,20 @@ func (p *pass) loadBuckets() {
 		if p.buckets[b.Id] != nil || b.Id >= nextID(p.rows, "bucket") {
 			p.invalid(path, "a bucket has the id %d, which the metadata server has not given to it", b.Id)
 		}
-		p.buckets[b.Id], p.names[b.Id] = &bucket{volume: b.Volume, owner: b.Owner, deleted: deleted}, path
+		p.buckets[b.Id] = &bucket{volume: b.Volume, owner: b.Owner, deleted: deleted}
+		p.names[b.Id] = path
+	}
+	decode := func(value []byte, into proto.Message) bool {
+		return len(value) > 0 && proto.Unmarshal(withoutFormatByte(value), into) == nil
 	}
 	for _, value := range p.rows.StoredRows([]byte{bucketTable}, nil) {
-		if b := (&ompb.BucketInfo{}); len(value) > 0 && proto.Unmarshal(value[1:], b) == nil {
+		if b := (&ompb.BucketInfo{}); decode(value, b) {
 			add(b, false)
 		}
 	}
+	// A deleted bucket is kept in the row of its history.
 	for _, value := range p.rows.StoredRows([]byte{historyTable}, nil) {
-		if h := (&ompb.BucketHistory{}); len(value) > 0 && proto.Unmarshal(value[1:], h) == nil && h.Deleted != nil {
+		if h := (&ompb.BucketHistory{}); decode(value, h) && h.Deleted != nil {
 			add(h.Deleted, true)
 		}
 	}
@@ -69,6 +74,7 @@ func (p *pass) tally(counter []byte, a amount) {
 	p.counted[string(counter)] = p.counted[string(counter)].plus(a)
 }
 
+// bucket checks the row of a bucket, and expects the rows that it needs: its S3 name, its volume and its documents.
 func (p *pass) bucket(row, value []byte) error {
 	var b ompb.BucketInfo
 	if err := proto.Unmarshal(value, &b); err != nil {
@@ -86,7 +92,7 @@ func (p *pass) bucket(row, value []byte) error {
 	if p.rows.StoredRow(volume) == nil {
 		p.name(p.add(ompb.Finding_ERROR, KindMissingRow, "the volume of a bucket does not exist"), name())
 	}
-	// A source that had no keys may have been deleted, with its history.
+	// A fork needs a pin in the history of its source. But a source without keys may be gone, with its history.
 	if source := rowKey(historyTable, numberBytes(b.Fork.GetSourceId())); p.rows.StoredRow(source) != nil {
 		p.expectRow(source, numberBytes(b.Fork.GetSourceIndex()), name, nil)
 	}
@@ -101,6 +107,7 @@ func (p *pass) expectDocuments(b *ompb.BucketInfo) {
 	}
 }
 
+// history reads the row of a bucket's history: its counters, and the pins that snapshots and forks expect there.
 func (p *pass) history(row, value []byte) error {
 	var h ompb.BucketHistory
 	if err := proto.Unmarshal(value, &h); err != nil || len(row) != idSize {
@@ -125,13 +132,14 @@ func (p *pass) history(row, value []byte) error {
 	return nil
 }
 
+// snapshot reads the row of a snapshot, and expects a pin of its index in the history of its bucket.
 func (p *pass) snapshot(row, value []byte) error {
 	var s ompb.SnapshotInfo
 	if err := proto.Unmarshal(value, &s); err != nil || len(row) < idSize {
 		return cmp.Or(err, errMalformed)
 	}
 	if b := p.buckets[number(row)]; b != nil {
-		b.snapshots--
+		b.snapshots-- // the history adds its count, so the sum must end at zero
 	}
 	name := func() string { return fmt.Sprintf("%s (snapshot %s)", p.names.bucket(number(row)), s.Name) }
 	p.expectRow(rowKey(historyTable, row[:idSize]), numberBytes(s.Index), name, nil)
@@ -145,8 +153,11 @@ func (p *pass) settingChange(row, value []byte) error {
 	if err = cmp.Or(err, proto.Unmarshal(value, &change)); err != nil {
 		return err
 	}
-	complete := change.Before.GetValue() != nil || (id == 0 && change.Iam != nil) || string(name) == "creation"
-	complete = complete || strings.HasPrefix(string(name), "revoked ") // of 1.0.0-rc.2; unused until the row expires
+	isOfIAM := id == 0 && change.Iam != nil
+	hasEarlierValue := change.Before.GetValue() != nil || isOfIAM
+	isObsolete := strings.HasPrefix(string(name), "revoked ") // of 1.0.0-rc.2; unused until the row expires
+	needsNoValue := string(name) == "creation" || isObsolete
+	complete := hasEarlierValue || needsNoValue
 	if !complete || !slices.Equal(change.By.GetPosition(), position) {
 		p.invalid(p.names.bucket(id), "a change of the setting %q has no earlier value, or is in another row", name)
 	}
@@ -222,6 +233,9 @@ func (p *pass) counterKeys() []string {
 	return slices.Compact(keys)
 }
 
+// describeCounter returns the name of a counter for a finding, and an empty correction of that counter. The key begins
+// with the byte of its table. In usageTable, 'b', 'v' or 'u' follows for a bucket, a volume or a user. An 'm' before
+// that letter stands for the bytes of metadata.
 func (p *pass) describeCounter(key string) (string, *ompb.CounterMend) {
 	row := []byte(key[1:])
 	usage := &ompb.CounterMend{Row: &ompb.CounterMend_Usage{Usage: row}}
@@ -232,7 +246,7 @@ func (p *pass) describeCounter(key string) (string, *ompb.CounterMend) {
 		return "the number of soft-deleted objects in " + p.names.bucket(number(row)),
 			&ompb.CounterMend{Row: &ompb.CounterMend_History{History: number(row)}}
 	case len(row) > 0 && row[0] == 'm':
-		objects, _ := p.describeCounter(key[:1] + key[2:])
+		objects, _ := p.describeCounter(key[:1] + key[2:]) // the same key without the 'm'
 		return strings.Replace(objects, "number", "metadata", 1), usage
 	case len(row) == 1+idSize && row[0] == 'b':
 		return "the number of objects in " + p.names.bucket(number(row[1:])), usage

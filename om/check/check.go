@@ -60,7 +60,8 @@ type Options struct {
 
 // Run checks a store. An error means that the check could not be completed, and says nothing about the store.
 func Run(ctx context.Context, store Store, o Options) (*ompb.CheckReport, error) {
-	share := 0.7 // of the time, for the metadata
+	// The estimated share of the time that the metadata takes. Only the reported progress depends on it.
+	share := 0.7
 	if o.ReadData {
 		share = 0.05
 	}
@@ -79,7 +80,8 @@ func Run(ctx context.Context, store Store, o Options) (*ompb.CheckReport, error)
 	if err := d.checkBackups(ctx); err != nil {
 		return nil, err
 	}
-	if o.Last.GetDeletionsStopped() && !m.contradicted && m.incomplete {
+	isInconclusive := !m.contradicted && m.incomplete
+	if o.Last.GetDeletionsStopped() && isInconclusive { // this ERROR keeps the deletions stopped
 		m.add(ompb.Finding_ERROR, KindUnchecked, "an earlier check has found an ERROR that this one cannot rule out")
 	}
 	report.Findings = append(m.list, mended...)
@@ -105,7 +107,10 @@ const maxRounds = 5
 func checkAndMend(ctx context.Context, store Store, step func(float64) error) (m *metadata, mended []*ompb.Finding,
 	err error) {
 	for round := 1; ; round++ {
-		err := store.View(ctx, func(rows Rows) (err error) { m, err = checkMetadata(rows, step); return err })
+		err := store.View(ctx, func(rows Rows) (err error) {
+			m, err = checkMetadata(rows, step)
+			return err
+		})
 		if err != nil {
 			return nil, nil, err
 		}

@@ -28,7 +28,7 @@ type flawedBlock struct {
 	flaws []flaw
 }
 
-// member is the answer of a datanode for a page.
+// member is one replica or shard of a container, with the blocks that its datanode lists for a page.
 type member struct {
 	node     *commonpb.Node
 	shard    uint32
@@ -40,12 +40,13 @@ type member struct {
 func (m *member) flaw(kind, what string) flaw {
 	holder := "the replica"
 	if m.shard != 0 {
-		holder = fmt.Sprintf("shard %d", m.shard&0xFF)
+		holder = fmt.Sprintf("shard %d", m.shard&0xFF) // the lowest byte of the id is the shard's number
 	}
 	return flaw{ompb.Finding_WARNING, kind, m.node.Id,
 		fmt.Sprintf("%s on datanode %s (%s) %s", holder, m.node.Id, m.node.Host, what)}
 }
 
+// compare asks each datanode of a container for its blocks of a page, and compares them with om's.
 func (d *data) compare(ctx context.Context, p *page) (*comparison, error) {
 	read := d.options.ReadData || d.wasDamaged(p.id)
 	c := &comparison{page: p}
@@ -53,7 +54,7 @@ func (d *data) compare(ctx context.Context, p *page) (*comparison, error) {
 	for i, node := range p.nodes {
 		members[i] = &member{node: node, stored: map[uint64]*dnpb.StoredBlock{}}
 		if e := p.info.Encoding; e != nil {
-			members[i].shard = e.Data<<16 | e.Parity<<8 | uint32(i)
+			members[i].shard = e.Data<<16 | e.Parity<<8 | uint32(i) // the id by which datanodes know the shard
 		}
 		d.list(ctx, p, members[i], read)
 	}
@@ -72,7 +73,7 @@ func (d *data) compare(ctx context.Context, p *page) (*comparison, error) {
 		}
 	}
 	for _, m := range members {
-		c.unknown = append(c.unknown, len(m.stored))
+		c.unknown = append(c.unknown, len(m.stored)) // only the blocks that om does not list are left
 	}
 	return c, errors.Join(ctx.Err(), d.advance(0, 0))
 }
@@ -94,7 +95,7 @@ func (d *data) compareBlock(ctx context.Context, p *page, members []*member, b b
 		switch stored := m.stored[b.local]; {
 		case d.silent[m.node.Id] != nil:
 			flaws = append(flaws, d.silence(m))
-			unanswered = unanswered + 1
+			unanswered++
 		case stored == nil && m.unlisted != nil:
 			flaws = append(flaws, m.flaw(KindUnchecked, fmt.Sprintf("could not be checked: %v", m.unlisted)))
 			unanswered++
@@ -117,8 +118,9 @@ func (d *data) compareBlock(ctx context.Context, p *page, members []*member, b b
 			return nil, err
 		}
 		flaws = append(flaws, bad...)
-		intact = intact - unusable
+		intact -= unusable
 	}
+	// A copy that could not be checked may be intact, so it must not make the block count as lost.
 	return append(flaws, d.judgeRedundancy(p.info, intact+unanswered)...), nil
 }
 
@@ -149,15 +151,19 @@ func (d *data) list(ctx context.Context, p *page, m *member, read bool) {
 	if read && p.after == 0 {
 		req.Inspect = dnpb.ListBlocksRequest_RECORDS
 	}
-	for more := true; more; req.Inspect = dnpb.ListBlocksRequest_NONE {
+	for more := true; more; {
 		var resp *dnpb.ListBlocksResponse
-		err := d.ask(ctx, m.node, func() (err error) { resp, err = d.store.ListBlocks(ctx, m.node, req); return err })
+		err := d.ask(ctx, m.node, func() (err error) {
+			resp, err = d.store.ListBlocks(ctx, m.node, req)
+			return err
+		})
 		if errors.Is(err, ozerr.DiskFailed) {
 			m.unlisted = err
 		}
 		if err != nil {
 			return
 		}
+		req.Inspect = dnpb.ListBlocksRequest_NONE
 		more = resp.Truncated && len(resp.Blocks) > 0
 		if resp.Damage != "" {
 			m.damage = resp.Damage
@@ -178,19 +184,20 @@ func (d *data) list(ctx context.Context, p *page, m *member, read bool) {
 // retryAfter is the pause before a datanode is asked for the second and last time.
 const retryAfter = time.Second
 
-// ask calls a datanode. An error that says nothing about the stored bytes makes the datanode a silent one.
+// ask calls a datanode. After two errors that say nothing about the stored bytes, such as timeouts, the datanode counts
+// as silent, and this check does not call it again.
 func (d *data) ask(ctx context.Context, node *commonpb.Node, call func() error) error {
 	if node.Id == ompb.BackupNode {
 		d.silent[node.Id] = errors.New("the restore has not copied the container from the backup yet")
 	}
-	for again := false; d.silent[node.Id] == nil; again = true {
+	for attempt := 1; d.silent[node.Id] == nil; attempt++ {
 		err := call()
 		if err == nil || slices.Contains([]ozerr.Code{
 			ozerr.ContainerNotFound, ozerr.BlockNotFound, ozerr.ChecksumMismatch, ozerr.DiskFailed,
 		}, ozerr.CodeOf(err)) {
 			return err
 		}
-		if again || !ticks.Sleep(ctx, retryAfter) {
+		if attempt == 2 || !ticks.Sleep(ctx, retryAfter) {
 			d.silent[node.Id] = err
 		}
 	}

@@ -45,9 +45,15 @@ type page struct {
 	nextLocal   uint64              // om has not given out this local id
 }
 
+// checkContainers compares each container with its datanodes, and then looks for containers that om does not know.
 func (d *data) checkContainers(ctx context.Context) error {
-	for id, found := uint64(0), true; ; {
-		err := d.store.View(ctx, func(rows Rows) error { id, found = nextContainer(rows, id); return nil })
+	var id uint64
+	for {
+		found := false
+		err := d.store.View(ctx, func(rows Rows) error {
+			id, found = nextContainer(rows, id)
+			return nil
+		})
 		if err != nil {
 			return err
 		}
@@ -65,13 +71,14 @@ func (d *data) checkContainers(ctx context.Context) error {
 func nextContainer(rows Rows, after uint64) (id uint64, found bool) {
 	for _, table := range []byte{containerTable, blockTable} {
 		for key := range rows.StoredRows([]byte{table}, rowKey(table, numberBytes(after+1))) {
-			if len(key) > idSize && number(key[1:]) > after {
-				if !found || number(key[1:]) < id {
-					id = number(key[1:])
-					found = true
-				}
-				break
+			if len(key) <= idSize || number(key[1:]) <= after {
+				continue // a malformed row
 			}
+			if first := number(key[1:]); !found || first < id {
+				id = first
+				found = true
+			}
+			break // rows are sorted, so only the first of each table matters
 		}
 	}
 	return id, found
@@ -84,17 +91,19 @@ func loadContainer(rows Rows, id uint64) *ompb.ContainerInfo {
 	return nil
 }
 
+// loadPage reads a container's datanodes, and up to pageSize of its blocks with local ids above after.
 func loadPage(rows Rows, id, after uint64) *page {
 	p := &page{id: id, after: after, last: math.MaxUint64, info: loadContainer(rows, id)}
 	p.nextLocal = nextID(rows, "block")
 	for _, node := range p.info.GetNodes() {
 		registered := &ompb.NodeInfo{Node: &commonpb.Node{Id: node}}
-		load(rows, rowKey(nodeTable, []byte(node)), registered)
+		load(rows, rowKey(nodeTable, []byte(node)), registered) // without a row, only the id is known
 		p.nodes = append(p.nodes, registered.Node)
 	}
 	from := rowKey(blockTable, blockID{id, after + 1}.bytes())
-	for key, value := range rows.StoredRows(from[:1+idSize], from) {
-		if b, err := decodeBlock(key[1:], value[min(1, len(value)):]); err == nil { // the pass has reported the others
+	ofContainer := from[:1+idSize]
+	for key, value := range rows.StoredRows(ofContainer, from) {
+		if b, err := decodeBlock(key[1:], withoutFormatByte(value)); err == nil { // the pass has reported the others
 			p.blocks = append(p.blocks, b)
 		}
 		if len(p.blocks) == pageSize {
@@ -105,6 +114,7 @@ func loadPage(rows Rows, id, after uint64) *page {
 	return p
 }
 
+// checkContainer compares a container with its datanodes, page by page. The last page ends at math.MaxUint64.
 func (d *data) checkContainer(ctx context.Context, id uint64) error {
 	d.open = map[flaw]*tally{}
 	d.completing = false
@@ -113,6 +123,7 @@ func (d *data) checkContainer(ctx context.Context, id uint64) error {
 		if err := d.store.View(ctx, func(rows Rows) error { p = loadPage(rows, id, after); return nil }); err != nil {
 			return err
 		}
+		// A repair may end or begin during the comparison, so om is asked before and after it.
 		d.noteCompleting(id)
 		c, err := d.compare(ctx, p)
 		d.noteCompleting(id)
@@ -137,22 +148,28 @@ func (d *data) checkContainer(ctx context.Context, id uint64) error {
 // noteCompleting asks whether om is making the missing copies of a container. After a finding, the answer might only be
 // the result of this check's own request.
 func (d *data) noteCompleting(id uint64) {
-	d.completing = d.completing || (len(d.open) == 0 && !d.wasDamaged(id) && d.store.IsCompleting(id))
+	if d.completing || len(d.open) > 0 {
+		return
+	}
+	d.completing = !d.wasDamaged(id) && d.store.IsCompleting(id)
 }
 
 func sameMembers(a, b *ompb.ContainerInfo) bool {
-	return (a == nil) == (b == nil) && slices.Equal(a.GetNodes(), b.GetNodes()) &&
-		proto.Equal(a.GetEncoding(), b.GetEncoding())
+	if a == nil || b == nil {
+		return a == b
+	}
+	return slices.Equal(a.GetNodes(), b.GetNodes()) && proto.Equal(a.GetEncoding(), b.GetEncoding())
 }
 
 // advance reports the progress after some blocks or bytes.
 func (d *data) advance(blocks, bytes uint64) error {
-	const bytesPerBlock = 64 << 10 // that take as long to read as a block of no length
+	// Progress is counted in blocks. Reading this many bytes takes about as long as the fixed work for one block.
+	const bytesPerBlock = 64 << 10
 	all := float64(d.blocks + 1)
 	d.done += float64(blocks)
 	if d.options.ReadData {
-		d.done = d.done + float64(bytes)/bytesPerBlock
-		all = all + float64(d.bytes)/bytesPerBlock
+		d.done += float64(bytes) / bytesPerBlock
+		all += float64(d.bytes) / bytesPerBlock
 	}
 	return d.options.Step(min(d.done/all, 1))
 }
@@ -162,7 +179,8 @@ func (d *data) advance(blocks, bytes uint64) error {
 func (d *data) findUnknownContainers(ctx context.Context) error {
 	var unknown []uint64
 	complete := d.store.AllHaveReported()
-	severity, reported := ompb.Finding_ERROR, d.store.Reported()
+	severity := ompb.Finding_ERROR
+	reported := d.store.Reported()
 	err := d.store.View(ctx, func(rows Rows) error {
 		unknown = slices.DeleteFunc(reported, func(id uint64) bool {
 			return loadContainer(rows, id) != nil || isRetired(rows, id)
@@ -187,11 +205,12 @@ func (d *data) findUnknownContainers(ctx context.Context) error {
 
 // isRetired reports whether om has emptied and forgotten a container. om has the remains of such a container erased.
 func isRetired(rows Rows, id uint64) bool {
+	// Each row is a bitmap of 64 containers.
 	bits := storedValue(rows, rowKey(retiredTable, numberBytes(id/64)))
 	return len(bits) == 8 && number(bits)>>(id%64)&1 == 1
 }
 
-// repeatUnknownContainers takes over those findings of the last check, because their datanode may only be away.
+// repeatUnknownContainers reports the last check's unknown containers again, because their datanode may only be away.
 func (d *data) repeatUnknownContainers() {
 	for _, last := range d.options.Last.GetFindings() {
 		found := slices.ContainsFunc(d.findings.list, func(f *ompb.Finding) bool { return f.Text == last.Text })

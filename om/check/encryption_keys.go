@@ -32,7 +32,9 @@ func (m *metadata) checkEncryptionKeys(ctx context.Context, store Store) {
 	for _, failure := range failures {
 		finding := m.add(ompb.Finding_WARNING, KindMissingKey, "%s", failure.Text())
 		for i, name := range m.keyUsers[failure.Key.WrappedBy()] {
-			finding.MoreObjects = finding.MoreObjects || i == namesPerKey
+			if i == namesPerKey { // the extra name only shows that there are more
+				finding.MoreObjects = true
+			}
 			m.name(finding, name)
 		}
 	}

@@ -12,6 +12,7 @@ func (p *pass) explain(accounts []*account) {
 		p.explainBlock(blockIDAt([]byte(first.subject)), accounts)
 		return
 	}
+	// A row with a wrong value is both missing and stray. It is reported only once, as "missing or wrong".
 	isExpected := slices.ContainsFunc(accounts, func(a *account) bool { return a.expected > a.stated })
 	for _, a := range accounts {
 		switch {

@@ -34,15 +34,15 @@ const (
 	maxNameBytes = 256 << 10
 )
 
-// DoubtsMetadata reports whether a finding means that om may be wrong about which bytes are unused. Lost bytes say
+// SuspectsMetadata reports whether a finding means that om may be wrong about which bytes are unused. Lost bytes say
 // nothing about the references to other blocks.
-func DoubtsMetadata(f *ompb.Finding) bool {
+func SuspectsMetadata(f *ompb.Finding) bool {
 	return f.Severity == ompb.Finding_ERROR && f.Kind != KindLostBlocks
 }
 
 // rank is highest for the findings that a report lists first.
 func rank(f *ompb.Finding) int {
-	if DoubtsMetadata(f) {
+	if SuspectsMetadata(f) {
 		return int(f.Severity) + 1
 	}
 	return int(f.Severity)
@@ -53,28 +53,30 @@ type findings struct {
 	list         []*ompb.Finding
 	omitted      uint64
 	incomplete   bool // something could not be checked
-	contradicted bool // a finding casts doubt on the metadata
+	contradicted bool // a finding makes the metadata suspect
 	count        [ompb.Finding_ERROR + 1]int
 	nameBytes    [ompb.Finding_ERROR + 1]int
 }
 
-// add adds a finding, and returns it even if the report has no room for it.
+// add adds a finding, and returns it even if the report is too long to include it.
 func (f *findings) add(severity ompb.Finding_Severity, kind, format string, args ...any) *ompb.Finding {
 	finding := &ompb.Finding{Severity: severity, Kind: kind, Text: printable(fmt.Sprintf(format, args...))}
 	f.incomplete = f.incomplete || kind == KindUnchecked
-	f.contradicted = f.contradicted || DoubtsMetadata(finding)
-	if f.count[severity]++; f.count[severity] > maxFindings {
+	f.contradicted = f.contradicted || SuspectsMetadata(finding)
+	f.count[severity]++
+	if f.count[severity] > maxFindings {
 		f.omitted++
-		finding.MoreObjects = true
+		finding.MoreObjects = true // so that no names are collected for it
 	} else {
 		f.list = append(f.list, finding)
 	}
 	return finding
 }
 
-// name adds an affected object to a finding, and reports whether there was room for it.
+// name adds an affected object to a finding, and reports whether it was within the limit on names.
 func (f *findings) name(finding *ompb.Finding, object string) bool {
-	if finding.MoreObjects = finding.MoreObjects || f.nameBytes[finding.Severity] > maxNameBytes; finding.MoreObjects {
+	if finding.MoreObjects || f.nameBytes[finding.Severity] > maxNameBytes {
+		finding.MoreObjects = true
 		return false
 	}
 	if object = printable(object); object != "" && !slices.Contains(finding.Objects, object) {

@@ -27,8 +27,9 @@ const fileIsDamaged = "is damaged: "
 // needsWholeRepair reports whether the repair of single blocks does not end the flaw. om rewrites damaged files by
 // itself, but pauses for an hour after several failures, and their cause may be gone by now.
 func (f flaw) needsWholeRepair() bool {
-	return (f.kind == KindRedundancy && f.node != "") ||
-		(f.kind == KindDamagedCopy && strings.Contains(f.text, fileIsDamaged))
+	copyLacksBlocks := f.kind == KindRedundancy && f.node != ""
+	isDamagedFile := f.kind == KindDamagedCopy && strings.Contains(f.text, fileIsDamaged)
+	return copyLacksBlocks || isDamagedFile
 }
 
 // maxDamagedContainers is the number of containers that the next check reads again.
@@ -42,14 +43,15 @@ func (d *data) confirm(rows Rows, c *comparison) {
 			continue
 		}
 		for _, f := range b.flaws {
-			d.nameHolders(rows, d.note(c.id, f, 1), b.blockID)
+			finding := d.note(c.id, f, 1)
+			d.nameHolders(rows, finding, b.blockID)
 			if f.kind == KindDamagedCopy {
 				d.store.RepairBlock(f.node, b.message())
 			}
 		}
 	}
 	for i, n := range c.unknown {
-		if !c.info.Fenced && !c.info.Preserved {
+		if !c.info.Fenced && !c.info.Preserved { // a writer may still commit these blocks
 			d.report.UncommittedCopies += uint64(n)
 		} else if n > 0 {
 			text := fmt.Sprintf("datanode %s has blocks that the metadata server does not know", c.nodes[i].Id)
@@ -60,7 +62,7 @@ func (d *data) confirm(rows Rows, c *comparison) {
 
 // note counts blocks of a container with a flaw, and returns their finding.
 func (d *data) note(container uint64, f flaw, blocks int) *ompb.Finding {
-	if f.kind == KindRedundancy && d.completing {
+	if f.kind == KindRedundancy && d.completing { // om is making the missing copies already
 		f.severity = ompb.Finding_NOTE
 		f.kind = KindRepairing
 	}
@@ -69,17 +71,27 @@ func (d *data) note(container uint64, f flaw, blocks int) *ompb.Finding {
 		if f.needsWholeRepair() {
 			d.store.RepairContainer(container)
 		}
-		damaged := d.report.DamagedContainers
-		if (f.kind == KindDamagedCopy || f.kind == KindLostBlocks || d.wasDamaged(container)) &&
-			f.severity > ompb.Finding_NOTE && !slices.Contains(damaged, container) &&
-			len(damaged) < maxDamagedContainers {
-			d.report.DamagedContainers = append(damaged, container)
-		}
+		d.rememberIfDamaged(container, f)
 	}
 	d.open[f].blocks += blocks
 	return d.open[f].finding
 }
 
+// rememberIfDamaged lists a container for the next check to read again, if the flaw is damage, or if earlier damage
+// cannot be ruled out.
+func (d *data) rememberIfDamaged(container uint64, f flaw) {
+	isDamage := f.kind == KindDamagedCopy || f.kind == KindLostBlocks
+	mayBeDamaged := isDamage || d.wasDamaged(container)
+	if !mayBeDamaged || f.severity <= ompb.Finding_NOTE {
+		return
+	}
+	damaged := d.report.DamagedContainers
+	if !slices.Contains(damaged, container) && len(damaged) < maxDamagedContainers {
+		d.report.DamagedContainers = append(damaged, container)
+	}
+}
+
+// nameHolders adds the objects that use a block to a finding, as far as the limit on names allows.
 func (d *data) nameHolders(rows Rows, finding *ompb.Finding, id blockID) {
 	if finding.MoreObjects {
 		return

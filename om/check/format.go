@@ -90,6 +90,7 @@ func rowKey(table byte, parts ...[]byte) []byte {
 	return key
 }
 
+// escape returns a name as row keys contain it: each zero byte becomes 00 FF, and 00 01 ends the name.
 func escape(name []byte) []byte {
 	return append(bytes.ReplaceAll(name, []byte{0}, []byte{0, 0xFF}), 0, 1)
 }
@@ -111,6 +112,9 @@ func inverted(order []byte) []byte {
 func orderOf(v *ompb.KeyInfo) []byte {
 	return binary.BigEndian.AppendUint64(numberBytes(uint64(v.OrderNs)), v.Serial)
 }
+
+// withoutFormatByte returns the content of a stored value, which may be empty if the row is damaged.
+func withoutFormatByte(value []byte) []byte { return value[min(1, len(value)):] }
 
 // storedValue returns a row without its format byte, nil if it does not exist.
 func storedValue(rows Rows, key []byte) []byte {
@@ -138,6 +142,9 @@ func nextID(rows Rows, kind string) uint64 {
 const maxBodyRows = 1 << 20
 
 // decodeVersion decodes a key row, and returns the row keys of its body rows.
+//
+// The row has the size of its head, the head, the number of body rows, their position if there are any, and the rest.
+// The head and the rest are both parts of one KeyInfo.
 func decodeVersion(value []byte) (v *ompb.KeyInfo, bodies [][]byte, err error) {
 	headSize, n := binary.Uvarint(value)
 	if n <= 0 || headSize > uint64(len(value)-n) {
@@ -146,11 +153,14 @@ func decodeVersion(value []byte) (v *ompb.KeyInfo, bodies [][]byte, err error) {
 	head := value[n : n+int(headSize)]
 	rest := value[n+int(headSize):]
 	count, n := binary.Uvarint(rest)
-	if n <= 0 || count > maxBodyRows || (count > 0 && len(rest) < n+positionSize) {
+	if n <= 0 || count > maxBodyRows {
 		return nil, nil, errMalformed
 	}
 	rest = rest[n:]
 	if count > 0 {
+		if len(rest) < positionSize {
+			return nil, nil, errMalformed
+		}
 		for i := range uint32(count) {
 			bodies = append(bodies, binary.BigEndian.AppendUint32(rowKey(bodyTable, rest[:positionSize]), i))
 		}
@@ -186,5 +196,10 @@ func decodeBlock(key, value []byte) (block, error) {
 		return block{}, errMalformed
 	}
 	be := binary.BigEndian
-	return block{blockIDAt(key), be.Uint32(value), be.Uint64(value[4:]), be.Uint32(value[12:])}, nil
+	return block{
+		blockID:    blockIDAt(key),
+		references: be.Uint32(value),
+		length:     be.Uint64(value[4:]),
+		crc:        be.Uint32(value[12:]),
+	}, nil
 }

@@ -50,11 +50,12 @@ func (l *ledger) enter(table byte, subject, detail []byte, n int64) *account {
 	l.hash.Reset()
 	l.hash.Write(subject)
 	b := &l.bins[l.hash.Sum64()%bins]
-	if l.accounts == nil {
+	if isFirstPass := l.accounts == nil; isFirstPass {
+		// An expected fact adds its hash, and a stated one subtracts it. So a bin whose rows agree ends at zero.
 		l.hash.WriteByte(table)
 		l.hash.Write(detail)
-		b.sum = b.sum + uint64(n)*l.hash.Sum64()
-		b.entries = b.entries + 1
+		b.sum += uint64(n) * l.hash.Sum64()
+		b.entries++
 	}
 	if !b.collect {
 		return nil
@@ -95,8 +96,8 @@ func (l *ledger) endFirstPass() (chosen, unbalanced int) {
 			unbalanced++
 			if entries < maxCollected {
 				b.collect = true
-				chosen = chosen + 1
-				entries = entries + int(b.entries)
+				chosen++
+				entries += int(b.entries)
 			}
 		}
 	}

@@ -34,7 +34,8 @@ func (s *rowSum) add(key, value []byte) {
 	var hashes [16]byte
 	binary.LittleEndian.PutUint64(hashes[:], xxh3.Hash(key))
 	binary.LittleEndian.PutUint64(hashes[8:], xxh3.Hash(value))
-	s.rows, s.hash = s.rows+1, s.hash+xxh3.Hash(hashes[:])
+	s.rows++
+	s.hash += xxh3.Hash(hashes[:])
 }
 
 // recordedSum returns what the applied row says about the other rows.
@@ -69,6 +70,7 @@ func checkMetadata(rows Rows, step func(done float64) error) (*metadata, error) 
 		return nil, err
 	}
 	if chosen, unbalanced := l.endFirstPass(); unbalanced > 0 {
+		// The first pass has only shown that some rows disagree. A second one finds out which.
 		if p, err = readAll(rows, l, step); err != nil {
 			return nil, err
 		}
@@ -76,15 +78,18 @@ func checkMetadata(rows Rows, step func(done float64) error) (*metadata, error) 
 			p.explain(accounts)
 		}
 		if chosen < unbalanced {
-			p.mendable[p.add(ompb.Finding_ERROR, KindReferences,
-				"at least %d further rows disagree, which are too many to name", unbalanced-chosen)] = true
+			finding := p.add(ompb.Finding_ERROR, KindReferences,
+				"at least %d further rows disagree, which are too many to name", unbalanced-chosen)
+			p.mendable[finding] = true
 		}
 	}
 	p.checkSnapshotCounts()
 	p.tallyUsage()
 	p.compareCounters()
 	if want := recordedSum(rows); p.sum != want {
-		p.sumDiffers, p.mend, p.count[ompb.Finding_ERROR] = true, &ompb.Mend{}, 0 // this finding is never omitted
+		p.sumDiffers = true
+		p.mend = &ompb.Mend{}           // no correction may be derived from damaged rows
+		p.count[ompb.Finding_ERROR] = 0 // so that the limit on findings never omits this one
 		p.add(ompb.Finding_ERROR, KindRowSum,
 			"the metadata server has %d rows with the sum %016x, but has written %d with the sum %016x",
 			p.sum.rows, p.sum.hash, want.rows, want.hash)
@@ -101,6 +106,7 @@ func Metadata(rows Rows) ([]*ompb.Finding, *ompb.Mend, error) {
 	return m.list, m.mend, nil
 }
 
+// readAll makes one pass over all rows: it checks each by itself, and enters its facts into the ledger.
 func readAll(rows Rows, l *ledger, step func(done float64) error) (*pass, error) {
 	p := &pass{
 		metadata: metadata{names: bucketNames{}, mend: &ompb.Mend{}, mendable: map[*ompb.Finding]bool{}},
@@ -113,7 +119,7 @@ func readAll(rows Rows, l *ledger, step func(done float64) error) (*pass, error)
 	all := float64(recordedSum(rows).rows + 1)
 	for key, value := range rows.StoredRows(nil, nil) {
 		if key[0] == appliedTable {
-			continue
+			continue // it holds the sum of the other rows
 		}
 		if err := p.anyRow(key, value); err != nil {
 			p.add(ompb.Finding_ERROR, KindInvalidRow, "row %q cannot be read: %v", key, err)
@@ -129,7 +135,7 @@ func readAll(rows Rows, l *ledger, step func(done float64) error) (*pass, error)
 
 // anyRow checks a row, and enters its facts into the ledger. It returns an error if the row cannot be decoded.
 func (p *pass) anyRow(key, value []byte) error {
-	p.sum.add(key, value[min(1, len(value)):])
+	p.sum.add(key, withoutFormatByte(value))
 	if len(value) == 0 || value[0] != rowFormat {
 		return fmt.Errorf("its format is not %d", rowFormat)
 	}

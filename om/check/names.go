@@ -34,15 +34,20 @@ func (n bucketNames) part(bucket uint64, key []byte) string {
 
 // holder returns the name of what a reference stands for, as far as the rows still have it.
 func (n bucketNames) holder(rows Rows, reference []byte) string {
-	switch size := len(reference) - 1; {
+	size := len(reference) - 1 // without the first byte, which says what kind of reference it is
+	switch {
 	case size >= idSize+orderSize && reference[0] == versionReference:
 		end := len(reference) - orderSize
-		return n.version(rows, reference[1:1+idSize], reference[1+idSize:end], reference[end:])
+		bucket := reference[1 : 1+idSize]
+		key := reference[1+idSize : end]
+		order := reference[end:]
+		return n.version(rows, bucket, key, order)
 	case size == idSize+positionSize && reference[0] == pastReference:
 		var removal ompb.Removal
 		load(rows, rowKey(removalTable, reference[1:]), &removal)
 		return n.pastVersion(number(reference[1:]), []byte(removal.Key))
 	case size > uploadIDSize && reference[0] == partReference:
+		// The reference has only the id of the upload, so all uploads are searched for its name.
 		for key := range rows.StoredRows([]byte{uploadTable}, nil) {
 			bucket, name, id, err := splitName(key[1:], uploadIDSize)
 			if err == nil && bytes.HasPrefix(reference[1:], id) {
@@ -54,6 +59,7 @@ func (n bucketNames) holder(rows Rows, reference []byte) string {
 	return fmt.Sprintf("(invalid reference %q)", reference)
 }
 
+// version names the version of a key that has an order. Its version id is in the current row, or in a noncurrent one.
 func (n bucketNames) version(rows Rows, bucket, key, order []byte) string {
 	for _, row := range [][]byte{
 		rowKey(currentTable, bucket, key), rowKey(versionTable, bucket, escape(key), inverted(order)),

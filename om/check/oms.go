@@ -9,7 +9,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// OM is a member of the group of oms.
+// OM is a member of the raft group.
 type OM struct {
 	ID      string
 	Silent  bool   // it does not answer, or has no metadata
@@ -21,6 +21,7 @@ func (f *findings) checkOMs(ctx context.Context, store Store, o Options) {
 	wasDamaged := o.fileWasDamaged()
 	unverified := o.kindOfUnverified()
 	all := store.OMs(ctx)
+	// Like a datanode, a silent om gets a second chance.
 	if slices.ContainsFunc(all, func(om OM) bool { return om.Silent }) && ticks.Sleep(ctx, retryAfter) {
 		all = store.OMs(ctx)
 	}
@@ -56,7 +57,10 @@ func (d *data) checkBackups(ctx context.Context) error {
 	}
 	for _, node := range keepers {
 		var resp *dnpb.ScrubBackupResponse
-		err := d.ask(ctx, node, func() (err error) { resp, err = d.store.ScrubBackup(ctx, node); return err })
+		err := d.ask(ctx, node, func() (err error) {
+			resp, err = d.store.ScrubBackup(ctx, node)
+			return err
+		})
 		backup := "the metadata backup on datanode " + node.Id
 		switch {
 		case err != nil:

@@ -56,12 +56,13 @@ func (d *data) readBlock(ctx context.Context, b block, e *commonpb.Encoding, mem
 	unusable int, err error) {
 	readings := make([]*reading, len(members))
 	for i, m := range members {
-		readings[i] = (&reading{member: m})
+		readings[i] = &reading{member: m}
 		if i == len(d.buffers) {
 			d.buffers = append(d.buffers, make([]byte, cellSize))
 		}
 	}
-	length, whole := b.length, newStripes(b, e, readings)
+	whole := newStripes(b, e, readings) // checks that the pieces of an encoded block fit together
+	length := b.length                  // of what each datanode has
 	if e != nil {
 		length = cellsLength(b, e) + trailerLength(b)
 	}
@@ -97,7 +98,8 @@ func damagedTogether(b block, e *commonpb.Encoding, readings []*reading) int {
 	worst := 0
 	byUnit := map[uint64]int{}
 	for _, r := range readings {
-		if r.problem != nil && r.problem.kind == KindDamagedCopy && len(r.badUnits) == 0 {
+		isDamaged := r.problem != nil && r.problem.kind == KindDamagedCopy
+		if isDamaged && len(r.badUnits) == 0 {
 			everywhere++ // the checksums of its units do not show where
 		}
 		for _, offset := range r.badUnits {
@@ -105,7 +107,8 @@ func damagedTogether(b block, e *commonpb.Encoding, readings []*reading) int {
 		}
 	}
 	for offset, n := range byUnit {
-		inTrailer := e != nil && offset >= cellsLength(b, e) // of which one good copy is enough
+		// Every piece has the same trailer, so damage there matters only if all pieces have it.
+		inTrailer := e != nil && offset >= cellsLength(b, e)
 		if !inTrailer || everywhere+n == len(readings) {
 			worst = max(worst, n)
 		}
@@ -113,6 +116,7 @@ func damagedTogether(b block, e *commonpb.Encoding, readings []*reading) int {
 	return everywhere + worst
 }
 
+// readChunk reads the next chunk of a copy or piece into r, and records which of its units are damaged or unreadable.
 func (d *data) readChunk(ctx context.Context, r *reading, req *dnpb.ReadRequest, buf []byte) {
 	var resp *dnpb.ReadResponse
 	err := d.ask(ctx, r.node, func() (err error) {
@@ -166,6 +170,7 @@ func newStripes(b block, e *commonpb.Encoding, pieces []*reading) *stripes {
 		wrongParity: map[int]bool{}}
 }
 
+// complete reports whether the block is encoded, and all its pieces have been read without a problem so far.
 func (s *stripes) complete() bool {
 	for _, r := range s.pieces {
 		if r.problem != nil {
@@ -175,20 +180,20 @@ func (s *stripes) complete() bool {
 	return s.encoding != nil
 }
 
-// add takes the chunks that were just read from this offset of the pieces.
+// add takes the chunks that were just read from this offset of the pieces. They are one stripe, whose parity it checks.
 func (s *stripes) add(offset uint64) {
 	if !s.complete() {
 		return
 	}
 	end := cellsLength(s.block, s.encoding)
 	data := int(s.encoding.Data)
-	size := min(cellSize, end-min(offset, end))
+	size := min(cellSize, end-min(offset, end)) // of each cell; the rest of a chunk belongs to the trailer
 	cells := make([][]byte, len(s.pieces))
 	for i, r := range s.pieces {
 		s.trailers[i] = append(s.trailers[i], r.chunk[size:]...)
 		cells[i] = r.chunk[:size]
 		if i < data {
-			s.addData(cells[i][:min(size, s.rest)])
+			s.addData(cells[i][:min(size, s.rest)]) // without the padding of the last stripe
 		}
 	}
 	code, err := reedsolomon.New(data, len(cells)-data, reedsolomon.WithMaxGoroutines(1))
@@ -198,24 +203,28 @@ func (s *stripes) add(offset uint64) {
 	if fits, _ := code.Verify(cells); fits { // fails only for cells of different sizes
 		return
 	}
+	// Compute the parity from the data, to find out which parity pieces differ.
 	for i := data; i < len(cells); i++ {
 		cells[i] = make([]byte, size)
 	}
 	err = code.Encode(cells)
 	for i := data; i < len(cells); i++ {
-		s.wrongParity[i] = s.wrongParity[i] || err != nil || !bytes.Equal(cells[i], s.pieces[i].chunk[:size])
+		if err != nil || !bytes.Equal(cells[i], s.pieces[i].chunk[:size]) {
+			s.wrongParity[i] = true
+		}
 	}
 }
 
-// addData takes the next bytes of the block.
+// addData takes the next bytes of the block, and appends the checksum of each finished unit to the expected trailer.
 func (s *stripes) addData(p []byte) {
 	s.crcSoFar = updateCRC(s.crcSoFar, p)
 	for len(p) > 0 {
-		n := min(uint64(len(p)), unitSize-(s.length-s.rest)%unitSize)
+		leftInUnit := unitSize - (s.length-s.rest)%unitSize
+		n := min(uint64(len(p)), leftInUnit)
 		s.unit = updateCRC(s.unit, p[:n])
-		s.rest = s.rest - n
+		s.rest -= n
 		p = p[n:]
-		if s.rest == 0 || (s.length-s.rest)%unitSize == 0 {
+		if s.rest == 0 || n == leftInUnit {
 			s.trailer = binary.LittleEndian.AppendUint32(s.trailer, s.unit)
 			s.unit = 0
 		}
@@ -232,6 +241,7 @@ func (s *stripes) judge() []flaw {
 			fmt.Sprintf("its %d data shards give bytes that do not match the checksum in the metadata",
 				s.encoding.Data)}}
 	}
+	// A trailer has the checksums of all units, and then the length and the checksum of the block.
 	want := binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint64(s.trailer, s.length), s.crc)
 	for i, r := range s.pieces {
 		if s.wrongParity[i] || !bytes.Equal(s.trailers[i], want) {

@@ -38,7 +38,9 @@ func Due(record *ompb.CheckRecord, born, now time.Time, interval time.Duration) 
 		return now.Sub(born) >= interval
 	}
 	if !last.Passed {
-		interval = min(interval, max(retryFailed, scheduledRest*time.Duration(last.FinishedNs-last.StartedNs)))
+		// A failed check is repeated sooner, but a long one must not run most of the time.
+		took := time.Duration(last.FinishedNs - last.StartedNs)
+		interval = min(interval, max(retryFailed, scheduledRest*took))
 	}
 	age := now.Sub(time.Unix(0, last.FinishedNs))
 	return age >= interval || age < -interval // a wrong clock must not end all checks
@@ -53,15 +55,19 @@ type Retry struct {
 
 // Due reports whether to repeat the last check now. settled reports whether all servers answer and no repair is left.
 func (r *Retry) Due(last *ompb.CheckReport, now time.Time, settled func() bool) bool {
-	if last == nil || last.Passed || !settled() {
+	hasFailed := last != nil && !last.Passed
+	if !hasFailed || !settled() {
 		*r = Retry{}
 		return false
 	}
 	if r.tried && r.result == 0 {
-		r.result = last.FinishedNs
+		r.result = last.FinishedNs // the first report after an early check is that check's own
+	}
+	if last.FinishedNs == r.result {
+		return false // the early check has failed too, and nothing has happened since
 	}
 	rest := max(leastRetry, scheduledRest*time.Duration(last.FinishedNs-last.StartedNs))
-	if last.FinishedNs == r.result || now.Sub(time.Unix(0, last.FinishedNs)) < rest {
+	if now.Sub(time.Unix(0, last.FinishedNs)) < rest {
 		return false
 	}
 	*r = Retry{tried: true}
@@ -88,7 +94,7 @@ type Requested struct {
 // Poll queues a check unless its id is known, waits briefly for its end, and returns its report so far.
 func (q *Queue) Poll(ctx context.Context, req *ompb.CheckStore) (*ompb.CheckReport, error) {
 	r := q.find(req)
-	if r == nil {
+	if r == nil { // the queue is full; an empty report makes the caller poll again
 		ticks.Sleep(ctx, pollWait)
 		return &ompb.CheckReport{}, nil
 	}
@@ -98,7 +104,7 @@ func (q *Queue) Poll(ctx context.Context, req *ompb.CheckStore) (*ompb.CheckRepo
 	return proto.CloneOf(r.report), r.err
 }
 
-// find returns nil if the queue has no room.
+// find returns the check with the id of the request, and queues it if it is new. It returns nil if the queue is full.
 func (q *Queue) find(req *ompb.CheckStore) *Requested {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -152,8 +158,8 @@ func (r *Requested) End(report *ompb.CheckReport, err error) {
 	close(r.ended)
 }
 
-// Pace lets a check rest after each slice of work.
-type Pace struct {
+// Throttle lets a check rest after each slice of work.
+type Throttle struct {
 	// Requests counts the requests of clients. If it is nil, the check is a scheduled one, which always rests.
 	Requests func() uint64
 
@@ -161,22 +167,24 @@ type Pace struct {
 	requests uint64    // at the end of the last one
 }
 
-// Rest is called between steps of the work.
-func (p *Pace) Rest(ctx context.Context) {
-	took := time.Since(p.began)
+// Rest is called between steps of the work. After each workSlice, it sleeps for a multiple of the time worked.
+func (t *Throttle) Rest(ctx context.Context) {
+	took := time.Since(t.began)
 	if took < workSlice {
 		return
 	}
-	rest := time.Duration(scheduledRest)
-	if p.Requests != nil {
-		before := p.requests
-		rest, p.requests = requestedRest, p.Requests()
-		if p.requests == before {
-			rest = 0
+	factor := time.Duration(scheduledRest)
+	if t.Requests != nil {
+		before := t.requests
+		t.requests = t.Requests()
+		factor = requestedRest
+		if t.requests == before {
+			factor = 0 // an operator waits, and there is no client to disturb
 		}
 	}
-	if !p.began.IsZero() && rest > 0 {
-		ticks.Sleep(ctx, rest*min(took, 10*workSlice)) // a longer step has waited for something
+	if !t.began.IsZero() && factor > 0 {
+		worked := min(took, 10*workSlice) // a longer step has waited for something
+		ticks.Sleep(ctx, factor*worked)
 	}
-	p.began = time.Now()
+	t.began = time.Now()
 }

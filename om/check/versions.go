@@ -15,6 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
+// currentVersion checks the current version of a key, and adds it to the usage of its bucket.
 func (p *pass) currentVersion(row, value []byte) error {
 	v, bodies, err := decodeVersion(value)
 	if err != nil || len(row) <= idSize {
@@ -27,13 +28,13 @@ func (p *pass) currentVersion(row, value []byte) error {
 		p.invalid(name(), "a delete marker is among the current versions")
 	}
 	p.version(v, bodies, rowKey(versionReference, row, orderOf(v)), name)
-	p.use(bucket, amount{1, int64(v.Size)}, v.MetadataBytes, name)
+	p.use(bucket, amount{objects: 1, bytes: int64(v.Size)}, v.MetadataBytes, name)
 	return nil
 }
 
 // olderVersion checks a noncurrent version or a delete marker.
 func (p *pass) olderVersion(row, value []byte) error {
-	bucket, key, place, errKey := splitName(row, orderSize)
+	bucket, key, invertedOrder, errKey := splitName(row, orderSize)
 	v, bodies, err := decodeVersion(value)
 	if err = cmp.Or(errKey, err); err != nil {
 		return err
@@ -41,35 +42,38 @@ func (p *pass) olderVersion(row, value []byte) error {
 	name := func() string { return p.names.object(bucket, key, cmp.Or(v.VersionId, "null")) }
 	order := orderOf(v)
 	escaped := row[:len(row)-orderSize]
-	if !bytes.Equal(inverted(place), order) {
+	if !bytes.Equal(inverted(invertedOrder), order) {
 		p.invalid(name(), "a version is in the row of another one")
 	}
-	if !bytes.Equal(escaped, p.lastKey) {
+	if !bytes.Equal(escaped, p.lastKey) { // the first row of a key has its newest version
 		p.lastKey = append(p.lastKey[:0], escaped...)
 		p.newestOfOlder(row, key, v, name)
 	}
-	if !containsOrder(v.VersionId) {
+	if !containsOrder(v.VersionId) { // such a version is found only through the index of version ids
 		p.expectRow(rowKey(versionIDTable, escaped, []byte(cmp.Or(v.VersionId, "null"))), order, name, row)
 	}
 	p.version(v, bodies, rowKey(versionReference, row[:idSize], key, order), name)
 	if v.DeleteMarker {
 		p.use(bucket, amount{}, v.MetadataBytes, name)
 	} else {
-		p.use(bucket, amount{1, int64(v.Size)}, v.MetadataBytes, name)
+		p.use(bucket, amount{objects: 1, bytes: int64(v.Size)}, v.MetadataBytes, name)
 	}
 	return nil
 }
 
+// containsOrder reports whether a version id is the order of its version, in lower-case hex digits.
 func containsOrder(versionID string) bool {
 	order, err := hex.DecodeString(versionID)
-	return err == nil && len(order) == orderSize && hex.EncodeToString(order) == versionID
+	isOrder := err == nil && len(order) == orderSize
+	return isOrder && hex.EncodeToString(order) == versionID
 }
 
 // newestOfOlder checks the first row of a key in versionTable. It is older than the current version, or it is the
 // delete marker that hides the key.
 func (p *pass) newestOfOlder(row, key []byte, v *ompb.KeyInfo, name func() string) {
 	value := storedValue(p.rows, rowKey(currentTable, row[:idSize], key))
-	switch current, _, err := decodeVersion(value); {
+	current, _, err := decodeVersion(value)
+	switch {
 	case value == nil && v.DeleteMarker:
 		p.expectRow(rowKey(markerTable, row[:idSize], key), orderOf(v), name, row)
 	case value == nil:
@@ -80,6 +84,8 @@ func (p *pass) newestOfOlder(row, key []byte, v *ompb.KeyInfo, name func() strin
 	}
 }
 
+// pastVersion checks a deleted or overwritten version, expects the record of its removal, and adds the version to the
+// counters of its bucket's history.
 func (p *pass) pastVersion(row, value []byte) error {
 	bucket, key, position, errKey := splitName(row, positionSize)
 	v, bodies, err := decodeVersion(value)
@@ -92,10 +98,11 @@ func (p *pass) pastVersion(row, value []byte) error {
 	}
 	p.expectRow(rowKey(removalTable, row[:idSize], position), key, name, nil)
 	p.version(v, bodies, rowKey(pastReference, row[:idSize], position), name)
-	p.tally(rowKey(historyTable, row[:idSize]), amount{1, int64(v.Size)})
+	p.tally(rowKey(historyTable, row[:idSize]), amount{objects: 1, bytes: int64(v.Size)})
 	return nil
 }
 
+// removal enters the record of a removal into the ledger, where a past version must expect it.
 func (p *pass) removal(row, value []byte) error {
 	var r ompb.Removal
 	if err := proto.Unmarshal(value, &r); err != nil || len(row) != idSize+positionSize {
@@ -125,7 +132,8 @@ func (p *pass) version(v *ompb.KeyInfo, bodies [][]byte, reference []byte, name 
 		var size uint64
 		stored = 0
 		for _, part := range v.Parts {
-			size, stored = size+part.Size, stored+storedSize(v.Encryption, part.Size)
+			size += part.Size
+			stored += storedSize(v.Encryption, part.Size) // each part is encrypted by itself
 		}
 		if size != v.Size {
 			p.invalid(name(), "a version has %d bytes, but its parts have %d", v.Size, size)
@@ -163,12 +171,13 @@ func (p *pass) holdBlocks(pieces []*commonpb.Block, size uint64, reference []byt
 		if piece.Offset > piece.BlockLength || piece.Length > piece.BlockLength-piece.Offset {
 			p.invalid(name(), "a range lies outside of block %v", id)
 		}
-		sum = sum + piece.Length
+		sum += piece.Length
 		blocks[i] = block{blockID: id, length: piece.BlockLength, crc: piece.Crc32C}
 	}
 	if sum != size {
 		p.invalid(name(), "the blocks of an object have %d bytes, but should have %d", sum, size)
 	}
+	// An object has one reference to a block, however many ranges of the block it uses.
 	slices.SortFunc(blocks, func(a, b block) int {
 		return cmp.Or(cmp.Compare(a.container, b.container), cmp.Compare(a.local, b.local))
 	})
@@ -193,7 +202,7 @@ func (p *pass) upload(row, value []byte) error {
 		p.versions++
 		p.expectRow(partRow, nil, name, nil)
 		var part ompb.PartInfo
-		if err := proto.Unmarshal(value[min(1, len(value)):], &part); err != nil {
+		if err := proto.Unmarshal(withoutFormatByte(value), &part); err != nil {
 			p.invalid(name(), "row %q cannot be read: %v", partRow, err)
 		}
 		p.holdBlocks(part.Blocks, storedSize(u.Encryption, part.Size), rowKey(partReference, partRow[1:]), name)

@@ -27,14 +27,14 @@ func failedCheck(f *Facts) *ompb.Problem {
 	found := problems.Found{Kind: problems.CheckFailed, Items: items}
 	found.Detail = "That was " + f.relative(time.Unix(0, last.FinishedNs)) + "."
 	switch {
-	case len(last.Findings) == 0 || last.Findings[0].Severity != ompb.Finding_ERROR:
+	case len(last.Findings) == 0 || last.Findings[0].Severity != ompb.Finding_ERROR: // the worst finding comes first
 		found.Kind = problems.CheckIncomplete
 		found.First = f.bringBack()
 	case last.DeletionsStopped:
 		found.Detail += " The metadata contradicts itself or the disks. " +
 			"No bytes are deleted, so deleted objects free no space."
 		found.Then = `If you have understood the cause and need the space, run "ozone admin check --resume-deletions".`
-	case slices.ContainsFunc(last.Findings, storecheck.DoubtsMetadata):
+	case slices.ContainsFunc(last.Findings, storecheck.SuspectsMetadata):
 		found.Detail += " The metadata contradicts itself or the disks."
 	default:
 		found.Detail += " Some data had no good copy. Other objects are not affected."
