@@ -76,6 +76,7 @@ func (s *Server) checkKeyFiles() error {
 		return nil
 	}
 	return s.node.View(func(tx *table.Txn) error {
+		// Token keys show that the cluster has run in secure mode, and so has had an admin key before this new one.
 		if file := s.newKeyFiles.admin; file != "" && len(state.TokenKeys(tx)) > 0 {
 			return errors.Join(fmt.Errorf(
 				"the admin key %s is missing: put a copy there, every other server has one; if there is none, "+

@@ -60,13 +60,24 @@ func (s *Server) adoptDatanodes(ctx context.Context, t *leaderState, op *ompb.Ad
 		s.released.Store(true)
 		return &ompb.Response{Result: &ompb.Response_Adoption{Adoption: &ompb.Adoption{}}}, nil
 	}
+	result := s.inviteAndWait(ctx, t, candidates)
+	s.log.Warn().Strs("adopted", result.Adopted).Strs("absent", result.Absent).Msg("adopted the datanodes")
+	return &ompb.Response{Result: &ompb.Response_Adoption{Adoption: result}}, nil
+}
+
+// inviteAndWait lets the candidates switch to this om with their next heartbeat, and reports which have done so within
+// adoptionLimit.
+func (s *Server) inviteAndWait(ctx context.Context, t *leaderState, candidates []*dnpb.Heartbeat) *ompb.Adoption {
 	s.foreign.invite(candidates)
 	defer s.foreign.invite(nil)
 	result := &ompb.Adoption{}
 	waiting, cancel := context.WithTimeout(ctx, adoptionLimit)
 	defer cancel()
 	for _, hb := range candidates {
-		for !t.follows(hb.Node.Id) && ticks.Sleep(waiting, 50*time.Millisecond) {
+		for !t.follows(hb.Node.Id) {
+			if !ticks.Sleep(waiting, 50*time.Millisecond) {
+				break
+			}
 		}
 		if t.follows(hb.Node.Id) {
 			result.Adopted = append(result.Adopted, describeNode(hb.Node))
@@ -80,17 +91,19 @@ func (s *Server) adoptDatanodes(ctx context.Context, t *leaderState, op *ompb.Ad
 		}
 	}
 	slices.Sort(result.Absent)
-	s.log.Warn().Strs("adopted", result.Adopted).Strs("absent", result.Absent).Msg("adopted the datanodes")
-	return &ompb.Response{Result: &ompb.Response_Adoption{Adoption: result}}, nil
+	return result
 }
 
 // checkAdoptable returns why the datanode that has sent hb must not be adopted.
 func (s *Server) checkAdoptable(hb *dnpb.Heartbeat) error {
 	name := describeNode(hb.Node)
-	switch led := time.Duration(hb.LedNs); {
+	sinceLeader := time.Duration(hb.LedNs) // since a leader last answered the datanode
+	// An answer from before this om's start does not show that the other leader still runs.
+	recently := min(s.cfg.Placement.StaleAfter, time.Since(s.opened)-time.Second)
+	switch {
 	case hb.Recovery > s.node.Identity().Recovery:
 		return s.supersede(hb)
-	case led > 0 && led < min(s.cfg.Placement.StaleAfter, time.Since(s.opened)-time.Second):
+	case sinceLeader > 0 && sinceLeader < recently:
 		return ozerr.New(ozerr.InvalidRequest,
 			"datanode %s still follows another leader, so the other metadata servers have lost "+
 				"nothing. Start %s with an empty directory instead, or stop the other metadata servers and try again",

@@ -17,7 +17,13 @@ const never = time.Duration(math.MaxInt64 / 4)
 
 // backgroundTasks returns all background work of the leader, except the delivery of events.
 func (s *Server) backgroundTasks() []*tasks.Task {
-	const containers, rows, rules, missing = "containers", "rows", "lifecycle", "missing objects"
+	// The tasks of one lane run one after the other.
+	const (
+		containers = "containers"
+		rows       = "rows"
+		rules      = "lifecycle"
+		missing    = "missing objects"
+	)
 	cleanup := s.cfg.Lifecycle.UploadInterval
 	all := []*tasks.Task{
 		{Name: "watch datanodes", Lane: containers, Batch: s.inTerm(s.watchDatanodes)},
@@ -76,7 +82,7 @@ func (s *Server) inTerm(f func(context.Context, *leaderState) error) batch {
 	}
 }
 
-// byDate returns a batch that deletes by date. It waits while the clock is not good, and does nothing
+// byDate wraps a task that deletes what has expired. The task waits while the clock may be wrong, and does nothing
 // while the store is paused after a restore.
 func (s *Server) byDate(f func(context.Context, *raftnode.Node) (bool, error)) batch {
 	return func(ctx context.Context) (bool, error) {

@@ -99,7 +99,7 @@ func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetB
 	if err != nil {
 		return out, err
 	}
-	if out.Restoring && len(b.reports) == 0 {
+	if out.Restoring && len(b.reports) == 0 { // every container has been copied to the disks
 		if err := s.endRestore(ctx, t); err != nil {
 			return nil, err
 		}
@@ -108,13 +108,23 @@ func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetB
 	if !out.Restoring {
 		return out, t.describeMissing(out, req.Address)
 	}
-	if req.Address != "" && (req.Address == b.address || time.Since(b.heard) > backupSilence) {
-		returns := time.Since(b.heard) > backupSilence
+	return out, s.continueRestore(ctx, t, req, out)
+}
+
+// continueRestore takes a gateway's offer to serve the backup, and adds the progress of the restore to out. The caller
+// holds t.backup.mu.
+func (s *Server) continueRestore(ctx context.Context, t *leaderState, req *ompb.GetBackupState,
+	out *ompb.BackupState) (err error) {
+	b := &t.backup
+	// One gateway serves the backup at a time. Another takes over only when that one has fallen silent.
+	wasUnserved := time.Since(b.heard) > backupSilence
+	mayServe := req.Address == b.address || wasUnserved
+	if req.Address != "" && mayServe {
 		b.address = req.Address
 		b.heard = time.Now()
 		b.offer.Store(req)
 		err = s.backupHeartbeat(ctx, t)
-		if returns {
+		if wasUnserved {
 			t.repair.RunSoon()
 		}
 	}
@@ -128,7 +138,7 @@ func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetB
 	for _, r := range b.reports {
 		out.BytesLeft += r.UsedBytes
 	}
-	return out, err
+	return err
 }
 
 // describeBackup returns the backup as a server of a census.
@@ -149,14 +159,20 @@ func (s *Server) describeBackup(t *leaderState) safety.Server {
 // noteInquiry stores q if it is a new question or the answer to the current question, and returns the
 // current inquiry. q may be nil.
 func (b *backupNode) noteInquiry(q *ompb.OriginalInquiry) *ompb.OriginalInquiry {
-	current := q.GetId() == b.inquiry.GetId()
-	if q != nil && q.Answered == current {
+	if q == nil {
+		return b.inquiry
+	}
+	isCurrent := q.GetId() == b.inquiry.GetId()
+	isNewQuestion := !isCurrent && !q.Answered
+	isAnswer := isCurrent && q.Answered
+	if isNewQuestion || isAnswer {
 		b.inquiry = q
 	}
 	return b.inquiry
 }
 
-// describeMissing adds what is known of missing blocks. address is that of a gateway that serves the backup, or "".
+// describeMissing tells a gateway whether blocks are missing, so that it serves the backup. If the gateway does so
+// already, at address, the blocks are looked for there.
 func (t *leaderState) describeMissing(out *ompb.BackupState, address string) error {
 	checking, fetching, err := t.repair.Checking()
 	out.Checking = checking && out.Restore != nil
@@ -182,8 +198,8 @@ func (t *leaderState) retryBackup(address string) error {
 	b.heard = time.Now()
 	if time.Since(b.retried) >= b.pause {
 		b.retried = time.Now()
-		b.pause = min(2*b.pause+15*time.Second, time.Hour)
-		b.sought = repair.Sought{}
+		b.pause = min(2*b.pause+15*time.Second, time.Hour) // 15 s, 45 s, 105 s and so on
+		b.sought = repair.Sought{}                         // so that all missing blocks count as new
 	}
 	backup := &commonpb.Node{Id: ompb.BackupNode, Host: ompb.BackupNode, Address: address}
 	return t.repair.FetchMissing(backup, &b.sought)

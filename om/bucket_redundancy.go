@@ -41,7 +41,7 @@ func (s *Server) completeReplication(ctx context.Context, replication, scheme *s
 			return ozerr.New(ozerr.TooFewDatanodes, "%s needs %d datanodes or disks, and the cluster has %d: "+
 				"add some, or use a smaller scheme or auto", code, code.Shards(), n)
 		}
-		factor = 3
+		factor = 3 // small blocks are not encoded, and must be safe too
 	}
 	if *replication == "" {
 		*replication = fleet.ReplicationName(factor)
@@ -52,7 +52,8 @@ func (s *Server) completeReplication(ctx context.Context, replication, scheme *s
 // catchUpWithGrowth gives the default redundancy to an undeleted bucket that has missed the growth of its store from
 // one disk to several. A single copy that somebody has chosen has the scheme "none", and stays.
 func (s *Server) catchUpWithGrowth(ctx context.Context, b *ompb.BucketInfo) error {
-	if b.Replication != ompb.ReplicationOne || b.Scheme == ompb.SchemeNone || s.cfg.Blocks.Replication == 1 {
+	hasOneCopyByDefault := b.Replication == ompb.ReplicationOne && b.Scheme != ompb.SchemeNone
+	if !hasOneCopyByDefault || s.cfg.Blocks.Replication == 1 {
 		return nil
 	}
 	config := &ompb.ReplicationConfig{Scheme: cmp.Or(b.Scheme, s.cfg.Repair.Scheme)}

@@ -45,20 +45,22 @@ func (a answers) silentServers() (ids []string) {
 // mayFail returns how many disks, machines and racks may fail now, and what the servers have answered.
 func (s *Server) mayFail(ctx context.Context, t *leaderState) (*ompb.Safety, answers, error) {
 	began := time.Now()
-	for again := true; ; again = false {
-		census, oms, err := s.takeCensus(ctx, t, false)
+	for attempt := 1; ; attempt++ {
+		census, oms, err := s.takeCensus(ctx, t, withoutTestWrites)
 		if err != nil {
 			return nil, answers{}, err
 		}
 		// A container that received its first block during the census is unconfirmed, so a second census may be needed.
 		result := census.MayFail()
-		if !again || result.UnconfirmedContainers == 0 || time.Since(began) > probeTimeout/3 {
-			silent := map[string]bool{}
-			for _, server := range census.Servers {
-				silent[server.ID] = server.Condition == safety.Unconfirmed
-			}
-			return result, answers{oms, silent}, nil
+		mayRepeat := attempt == 1 && time.Since(began) <= probeTimeout/3 // a slow census is not taken twice
+		if mayRepeat && result.UnconfirmedContainers > 0 {
+			continue
 		}
+		silent := map[string]bool{}
+		for _, server := range census.Servers {
+			silent[server.ID] = server.Condition == safety.Unconfirmed
+		}
+		return result, answers{oms, silent}, nil
 	}
 }
 
@@ -82,7 +84,7 @@ func (s *Server) checkStop(ctx context.Context, t *leaderState, req *ompb.CheckS
 	var gateways []safety.Server
 	var waiting sync.WaitGroup
 	waiting.Go(func() { gateways = t.gateways.Await(ctx, t.since) })
-	census, _, err := s.takeCensus(ctx, t, true)
+	census, _, err := s.takeCensus(ctx, t, withTestWrites)
 	waiting.Wait()
 	if err != nil {
 		return nil, err
@@ -92,6 +94,12 @@ func (s *Server) checkStop(ctx context.Context, t *leaderState, req *ompb.CheckS
 	answer, err := census.MayStop(req.Names)
 	return &ompb.Response{Result: &ompb.Response_StopAnswer{StopAnswer: answer}}, err
 }
+
+// The values for the parameter write of takeCensus.
+const (
+	withTestWrites    = true
+	withoutTestWrites = false
+)
 
 // takeCensus asks all oms and datanodes, and then counts the copies. With write, all of them test their disks.
 func (s *Server) takeCensus(ctx context.Context, t *leaderState,
@@ -113,12 +121,13 @@ func (s *Server) takeCensus(ctx context.Context, t *leaderState,
 	if err != nil {
 		return nil, nil, err
 	}
+	// A deposed leader would not know of the latest writes, so a majority must confirm that this om still leads.
 	if err := s.node.ReadIndex(ctx); err != nil {
 		return nil, nil, err
 	} else if s.currentTerm() != t {
 		return nil, nil, ozerr.New(ozerr.NotLeader, "leadership changed")
 	}
-	fresh := map[string]bool{}
+	fresh := map[string]bool{} // the datanodes that have answered, and whose reports are therefore up to date
 	for _, n := range c.Servers {
 		fresh[n.ID] = n.Condition == safety.Good
 	}
@@ -164,6 +173,7 @@ func (s *Server) probeDatanode(ctx context.Context, n *commonpb.Node, req *dnpb.
 	host, _, _ := net.SplitHostPort(n.Address) // "" is no name
 	server := safety.Server{ID: n.Id, Kind: safety.Datanode, Title: fmt.Sprintf("datanode %s (%s)", n.Host, n.Id),
 		Names: []string{n.Id, n.Host, n.Address, host}, Machine: fleet.DomainOf(n).Machine, Rack: knownRack(n)}
+	// Just after om's start, a running datanode looks stale until its first heartbeat.
 	justStarted := s.view.Now().Sub(s.view.Listening()) < s.cfg.Placement.StaleAfter
 	if st.Health == fleet.Healthy || justStarted {
 		server.Condition = safety.Unconfirmed
@@ -171,7 +181,7 @@ func (s *Server) probeDatanode(ctx context.Context, n *commonpb.Node, req *dnpb.
 			server.Condition = safety.Good
 			server.Names = append(server.Names, resp.Hostname)
 		}
-		st = s.view.Status(n.Id)
+		st = s.view.Status(n.Id) // the probe has brought a new heartbeat
 	}
 	server.BootID = st.Machine
 	for _, d := range st.Disks {
@@ -217,7 +227,7 @@ func (s *Server) writeService(t *leaderState, datanodes []safety.Server) safety.
 	for _, n := range datanodes {
 		if s.view.AllUsable([]string{n.ID}, s.cfg.Blocks.MinFree) {
 			service.Copies = append(service.Copies, safety.Copy{Server: n.ID, Condition: safety.Good})
-		} else if s.view.AllUsable([]string{n.ID}, 0) {
+		} else if s.view.AllUsable([]string{n.ID}, fleet.EvenIfFull) {
 			service.Full = append(service.Full, safety.Copy{Server: n.ID})
 		}
 	}
@@ -226,14 +236,15 @@ func (s *Server) writeService(t *leaderState, datanodes []safety.Server) safety.
 
 // leaderService returns the oms that would take changes as the leader. An om with a full disk only votes.
 func leaderService(oms []membership.Standing) safety.Service {
-	var roomy []string
+	var withSpace []string
 	for _, m := range oms {
-		if m.Voter && m.Disk == "" {
-			roomy = append(roomy, "om "+m.ID)
+		hasSpace := m.Disk == "" // Disk says what is wrong with the disk
+		if m.Voter && hasSpace {
+			withSpace = append(withSpace, "om "+m.ID)
 		}
 	}
-	return safety.Service{Group: safety.Group{Copies: safety.GoodCopies(roomy), Need: 1},
-		Outage: "No metadata server with room on its disk would be left, so changes would fail."}
+	return safety.Service{Group: safety.Group{Copies: safety.GoodCopies(withSpace), Need: 1},
+		Outage: "No metadata server with space on its disk would be left, so changes would fail."}
 }
 
 // countOMs adds the oms to a census. A committed entry may be on only a bare majority of the oms, so a
@@ -243,16 +254,17 @@ func (s *Server) countOMs(c *safety.Census, oms []membership.Standing, term, log
 	for _, m := range oms {
 		address := s.withAddress(m.Role).RPCAddress
 		host, _, _ := net.SplitHostPort(cmp.Or(address, m.RaftAddress)) // "" is no name
-		place := m.Info.GetPlace()
-		node := &commonpb.Node{Host: place.GetHostname(), Address: address}
+		location := m.Info.GetPlace()
+		node := &commonpb.Node{Host: location.GetHostname(), Address: address}
 		s.racks.Locate(node)
 		server := safety.Server{ID: "om " + m.ID, Kind: safety.OM, Title: "metadata server " + m.ID,
 			Names: []string{m.ID, address, host, node.Host}, BootID: cmp.Or(m.Info.GetBootId(), node.Host),
 			Machine: m.Machine, Rack: knownRack(node)}
-		if place != nil {
-			server.Disks = []safety.Disk{{Path: place.Directory, Device: place.Device}}
+		if location != nil {
+			server.Disks = []safety.Disk{{Path: location.Directory, Device: location.Device}}
 		}
-		if m.ID == s.cfg.ID || (keepsUp(m, term) && m.Info.Applied >= logged) {
+		isUpToDate := keepsUp(m, term) && m.Info.Applied >= logged
+		if m.ID == s.cfg.ID || isUpToDate {
 			server.Condition = safety.Good
 		}
 		if m.Voter {
@@ -267,5 +279,8 @@ func (s *Server) countOMs(c *safety.Census, oms []membership.Standing, term, log
 
 // keepsUp reports whether an om follows the leader of a term, has a vote, and could take over at once.
 func keepsUp(m membership.Standing, term uint64) bool {
-	return m.Answers && m.Differs == "" && m.Info.GetCaughtUp() && m.Info.GetTerm() == term
+	if !m.Answers || m.Differs != "" {
+		return false
+	}
+	return m.Info.GetCaughtUp() && m.Info.GetTerm() == term
 }

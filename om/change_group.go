@@ -13,7 +13,8 @@ import (
 func (s *Server) changeGroup(ctx context.Context, op *ompb.ChangeGroup) (*ompb.Response, error) {
 	if op.Action == ompb.ChangeGroup_FINALIZE && s.member.Leads() {
 		for _, n := range s.view.Nodes() {
-			if n.ID != ompb.BackupNode && n.Health == fleet.Healthy && n.FeatureLevel < s.cfg.Raft.Release.Level() {
+			isRunning := n.ID != ompb.BackupNode && n.Health == fleet.Healthy
+			if isRunning && n.FeatureLevel < s.cfg.Raft.Release.Level() {
 				return nil, ozerr.New(ozerr.InvalidArgument, "datanode %s runs an older version: upgrade it first",
 					describeNode(n.Node))
 			}

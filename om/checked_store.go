@@ -88,7 +88,7 @@ func (c *checkedStore) ScrubBackup(ctx context.Context, node *commonpb.Node) (*d
 	timeout := requestTimeout
 	resp := &dnpb.ScrubBackupResponse{}
 	if c.s.view.Health(node.Id) == fleet.Healthy {
-		timeout = scrubTimeout
+		timeout = scrubTimeout // only a datanode that sends heartbeats is worth so long a wait
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -104,7 +104,8 @@ func (c *checkedStore) AllHaveReported() bool {
 		if id == ompb.BackupNode || c.t.nodes.State(id) == ompb.Decommissioned {
 			continue
 		}
-		if _, known := c.s.view.Replica(id, 0); !known || c.s.view.Health(id) == fleet.Dead {
+		_, hasSentFullReport := c.s.view.Replica(id, 0) // the same for any container
+		if !hasSentFullReport || c.s.view.Health(id) == fleet.Dead {
 			return false
 		}
 	}
@@ -124,7 +125,10 @@ func (c *checkedStore) IsCompleting(container uint64) bool {
 // enough are back. om closes such a container, and makes the copies when the writers have finished their blocks.
 func (c *checkedStore) closesToGetReplicas(id uint64) bool {
 	info, err := raftnode.Read(c.s.node, func(tx *table.Txn) *ompb.ContainerInfo { return state.Container(tx, id) })
-	if err != nil || info == nil || info.Encoding != nil || info.State == dnpb.ContainerState_CLOSED {
+	if err != nil || info == nil {
+		return false
+	}
+	if info.Encoding != nil || info.State == dnpb.ContainerState_CLOSED {
 		return false
 	}
 	healthy := slices.DeleteFunc(c.s.view.Nodes(), func(n fleet.Status) bool { return n.Health != fleet.Healthy })
@@ -137,11 +141,12 @@ func (c *checkedStore) ListBlocks(ctx context.Context, node *commonpb.Node,
 	timeout := requestTimeout
 	resp := &dnpb.ListBlocksResponse{}
 	if req.Inspect == dnpb.ListBlocksRequest_RECORDS && c.s.view.Health(node.Id) == fleet.Healthy {
-		timeout = inspectionTimeout
+		timeout = inspectionTimeout // only a datanode that sends heartbeats is worth so long a wait
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	req.Node, req.Token = node.Id, c.token(req.Container)
+	req.Node = node.Id
+	req.Token = c.token(req.Container)
 	return resp, c.client(node).Call(ctx, "dn.ListBlocks", req, resp)
 }
 
@@ -149,10 +154,12 @@ func (c *checkedStore) Read(ctx context.Context, node *commonpb.Node, req *dnpb.
 	buf []byte) (*dnpb.ReadResponse, []byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	req.Node, req.Token = node.Id, c.token(req.Block.Container)
+	req.Node = node.Id
+	req.Token = c.token(req.Block.Container)
 	resp := &dnpb.ReadResponse{}
 	payload, err := c.client(node).CallBulk(ctx, "dn.Read", req, nil, resp, buf)
-	if err == nil && resp.DiskHasClients { // a long transfer sends no requests to om
+	if err == nil && resp.DiskHasClients {
+		// The check slows down while this counter grows. A client's long transfer sends no requests to om itself.
 		c.s.clientRequests.Add(1)
 	}
 	return resp, payload, err

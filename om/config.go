@@ -162,13 +162,14 @@ func (c *Config) addressesFrom(k *conf.Config) error {
 		return err
 	}
 	c.HTTPAddress = k.String(setting)
-	if own.Raft == "" { // no service: alone
+	if own.Raft == "" { // no group of oms is configured
 		return nil
 	}
 	for _, o := range all {
 		c.Peers = append(c.Peers, raftnode.Peer{ID: o.ID, RaftAddress: o.Raft, RPCAddress: o.Address})
 	}
-	c.Address, c.RaftListen = bindAddress(own.Address), bindAddress(own.Raft)
+	c.Address = bindAddress(own.Address)
+	c.RaftListen = bindAddress(own.Raft)
 	return nil
 }
 

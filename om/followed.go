@@ -23,7 +23,8 @@ type following struct {
 	hasListened bool   // running datanodes have had the time to report
 }
 
-// decide returns the first row that applies, and why it refuses clients; "": the om serves.
+// decide returns the first row of the table in docs/reference/identity.md that applies. refusal says why om must not
+// serve clients, and is "" if it may.
 func (f following) decide() (row, refusal string) {
 	isUnconfirmed := f.isTrial || !f.isFollowed
 	isNewRestore := f.isAlone && f.ofOther == ""

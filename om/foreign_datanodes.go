@@ -95,7 +95,8 @@ func (f *foreignNodes) ofCluster(cluster string) (found []*dnpb.Heartbeat) {
 
 // isForeign reports whether a datanode follows other metadata than that with the identity own.
 func isForeign(hb *dnpb.Heartbeat, own raftnode.Identity) bool {
-	return hb.ClusterId != "" && own.Cluster != "" && identityOf(hb) != own
+	bothHaveIdentity := hb.ClusterId != "" && own.Cluster != ""
+	return bothHaveIdentity && identityOf(hb) != own
 }
 
 // answerForeign answers a datanode that follows other metadata. The response contains only this om's
@@ -106,18 +107,24 @@ func (s *Server) answerForeign(hb *dnpb.Heartbeat, own raftnode.Identity) (*dnpb
 		return nil, err
 	}
 	sameCluster := hb.ClusterId == own.Cluster
-	if sameCluster && registered && hb.Recovery > own.Recovery {
+	followsLaterRecovery := sameCluster && hb.Recovery > own.Recovery
+	if registered && followsLaterRecovery { // this om's metadata has been replaced
 		return nil, s.supersede(hb)
 	}
 	if sameCluster {
 		s.released.Store(false) // there are datanodes after all
 	}
 	isNew, invited := s.foreign.add(hb)
-	if isNew && !(sameCluster && s.cfg.AdoptAutomatically) {
+	isExpected := sameCluster && s.cfg.AdoptAutomatically
+	if isNew && !isExpected {
 		s.log.Warn().Str("node", hb.Node.Id).Str("address", hb.Node.Address).Stringer("cluster", identityOf(hb)).
 			Msg("a datanode of another cluster")
 	}
 	s.reported.Store(true)
-	adopt := invited || (s.cfg.AdoptAutomatically && !s.restoredStore().isOriginal(hb))
+	adopt := invited
+	if !invited && s.cfg.AdoptAutomatically {
+		// A restored store would delete the blocks that its original has written since the backup.
+		adopt = !s.restoredStore().isOriginal(hb)
+	}
 	return &dnpb.HeartbeatResponse{ClusterId: own.Cluster, Recovery: own.Recovery, Adopt: adopt}, nil
 }

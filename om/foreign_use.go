@@ -32,6 +32,7 @@ func (s *Server) foreignUseFile() string { return filepath.Join(s.cfg.Dir, "fore
 
 // watchForeignUse looks at all disks, and saves the result for the next start.
 func (s *Server) watchForeignUse() {
+	// Both calls record their measurements in s.foreignUse.
 	s.takenOfMetadataDisk()
 	s.withoutForeignUse(s.view.Nodes())
 	if err := s.foreignUse.Save(s.foreignUseFile()); err != nil {
@@ -51,12 +52,14 @@ func (s *Server) withoutForeignUse(nodes []fleet.Status) (_ []fleet.Status, fore
 		}
 		use := diskUseOf(n, all)
 		use.Metadata = s.foreignUse.ofMetadataDisk().Own
-		free := use.Free + s.foreignUse.Note(time.Now(), n.ID, use)
+		takenLately := s.foreignUse.Note(time.Now(), n.ID, use)
+		free := use.Free + takenLately
 		nodes[i].Remaining = max(n.Remaining, free)
 		capacity += n.Capacity
 		own += free + use.Own + reserveOf(n)
 	}
-	return nodes, float64(capacity-min(capacity, own)) / float64(max(capacity, 1))
+	ofOtherPrograms := capacity - min(capacity, own)
+	return nodes, float64(ofOtherPrograms) / float64(max(capacity, 1))
 }
 
 // noteEmptyDatanode looks at a datanode before it gets its first block. Afterwards, the files that other programs have
@@ -101,7 +104,9 @@ func (s *Server) takenOfMetadataDisk() uint64 {
 	f := &s.foreignUse
 	use := f.ofMetadataDisk()
 	// Measuring om's files may wake the disk, so that is done only after a considerable change.
-	if max(free, use.Free)-min(free, use.Free) > diskspace.Negligible(free) || use.Own == 0 {
+	change := max(free, use.Free) - min(free, use.Free)
+	neverMeasured := use.Own == 0
+	if change > diskspace.Negligible(free) || neverMeasured {
 		use = history.DiskUse{Free: free, Own: s.ownBytes()}
 		f.mu.Lock()
 		f.metadata = use

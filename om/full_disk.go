@@ -37,7 +37,7 @@ const (
 // another program takes the reserve, om lives on its ballast, and exits only when that is used up too.
 type space struct {
 	min         uint64      // the reserve of a large disk, see diskspace.Settings
-	noSuccessor atomic.Bool // this om leads with a full disk, and no other om has room
+	noSuccessor atomic.Bool // this om leads with a full disk, and no other om has space
 
 	mu             sync.Mutex
 	capacity, free uint64
@@ -85,25 +85,27 @@ func (d *space) allows(work diskspace.Work) bool {
 func (d *space) handOver(now time.Time) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !d.low || (!d.handed.IsZero() && now.Sub(d.handed) < handOverPause) {
+	triedRecently := !d.handed.IsZero() && now.Sub(d.handed) < handOverPause
+	if !d.low || triedRecently {
 		return false
 	}
 	d.handed = now
 	return true
 }
 
-// room returns an error if the disk has no room for requests that make the state grow: DiskFull, or
+// errorIfFull returns an error if the disk has no space for requests that make the state grow: DiskFull, or
 // Unavailable if the disk has only just become full and another om will lead.
-func (d *space) room(peers bool) error {
+func (d *space) errorIfFull(hasSuccessor bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	switch {
-	case !d.low:
+	if !d.low {
 		return nil
-	case peers && (d.handed.IsZero() || time.Since(d.handed) < requestTimeout):
+	}
+	isHandOverPending := d.handed.IsZero() || time.Since(d.handed) < requestTimeout
+	if hasSuccessor && isHandOverPending {
 		return ozerr.New(ozerr.Unavailable, "the metadata disk is full, another metadata server is to lead")
 	}
-	full := ozerr.New(ozerr.DiskFull, "the metadata disk has only %d bytes left: give it room", d.free)
+	full := ozerr.New(ozerr.DiskFull, "the metadata disk has only %d bytes left: give it more space", d.free)
 	full.Detail = "The disk with the metadata is full: free space on this disk, or make it larger."
 	return full
 }
@@ -142,7 +144,7 @@ func (s *Server) diskSpace() (capacity, free uint64, err error) {
 	return st.Blocks * uint64(st.Bsize), st.Bavail * uint64(st.Bsize), nil
 }
 
-// diskTrouble says in words what is wrong with the disk, "" if it has room.
+// diskTrouble says in words what is wrong with the disk, "" if it has space.
 func (s *Server) diskTrouble() string {
 	_, free, low := s.space.figures()
 	switch {
@@ -177,19 +179,20 @@ func (s *Server) measureSpace() {
 	changed, low := s.space.look(capacity, free)
 	switch {
 	case changed && low:
-		s.log.Error().Uint64("free", free).Msg("the metadata disk is full: nothing new is taken until there is room")
+		s.log.Error().Uint64("free", free).Msg("the metadata disk is full: nothing new is taken until there is space")
 	case changed:
-		s.log.Info().Uint64("free", free).Msg("the metadata disk has room again")
-		ballast.Keep(s.cfg.Dir)
+		s.log.Info().Uint64("free", free).Msg("the metadata disk has space again")
+		ballast.Keep(s.cfg.Dir) // om may have given the ballast up meanwhile
 	}
 }
 
-// lookAtSpace measures the free space. A leader whose disk is full hands over to an om with room, if there is one.
+// lookAtSpace measures the free space. A leader whose disk is full hands over to an om with space, if there is one.
 func (s *Server) lookAtSpace() {
 	s.measureSpace()
 	_, _, low := s.space.figures()
 	_, leads := s.node.Leading()
-	if !low || !leads || s.member.Voters() < 2 {
+	leadsWithFullDisk := low && leads
+	if !leadsWithFullDisk || s.member.Voters() < 2 {
 		s.space.noSuccessor.Store(false)
 		return
 	}
@@ -197,7 +200,11 @@ func (s *Server) lookAtSpace() {
 	defer cancel()
 	oms := s.member.Standings(ctx)
 	successor := slices.IndexFunc(oms, func(m membership.Standing) bool {
-		return m.ID != s.cfg.ID && m.Voter && m.Answers && m.Info.GetCaughtUp() && m.Disk == ""
+		isOtherVoter := m.ID != s.cfg.ID && m.Voter
+		isUpToDate := m.Answers && m.Info.GetCaughtUp()
+		canLead := isOtherVoter && isUpToDate
+		hasSpace := m.Disk == ""
+		return canLead && hasSpace
 	})
 	s.space.noSuccessor.Store(successor < 0)
 	if successor < 0 || !s.space.handOver(time.Now()) {
@@ -208,21 +215,22 @@ func (s *Server) lookAtSpace() {
 	}
 }
 
-// room returns an error if a change would make the metadata grow and om's disk has no room. In a bucket
+// checkSpace returns an error if a change would make the metadata grow and om's disk has no space. In a bucket
 // with an undo window, that includes deletions: deleting without keeping past versions would let anyone who
 // can fill the disk destroy objects permanently. Every change first takes space in the log. So at the
 // level Critical, only an administrator's requests to free history are accepted, and those that take rights away.
-func (s *Server) room(req *ompb.Request) error {
+func (s *Server) checkSpace(req *ompb.Request) error {
 	rewrites := req.GetRestoreKeys() != nil || req.GetReplaceLocks() != nil
 	if rewrites { // a few pages of versions can use up a small reserve within a second
 		s.measureSpace()
 	}
 	if _, _, low := s.space.figures(); !low {
-		return s.roomForFork(req.GetForkBucket())
+		return s.checkSpaceForFork(req.GetForkBucket())
 	}
 	isCritical := !s.space.allows(diskspace.Deletion)
 	releasesLocks := req.GetReplaceLocks() != nil && s.space.allows(diskspace.LockRelease)
-	if releasesLocks || (rescues(req) && !isCritical) {
+	mayRescue := rescues(req) && !isCritical
+	if releasesLocks || mayRescue { // the recovery from an attack may use a part of the reserve
 		return nil
 	}
 	if _, leads := s.node.Leading(); !leads {
@@ -231,11 +239,11 @@ func (s *Server) room(req *ompb.Request) error {
 	if s.takesRightsAway(req) { // the key that has filled the disk must be shut out
 		return nil
 	}
-	set := req.GetSetBucket()
-	grows := rewrites || req.Operation().GetGrows() ||
-		set.GetAcl() != nil ||
-		(len(set.GetDocument().GetContent()) > 0 && set.GetDocument().GetKind() != "lifecycle") ||
-		(req.Operation().GetKind() == ompb.Operation_CHANGE && !freesHistory(req) && isCritical)
+	grows := rewrites || addsMetadata(req)
+	isOrdinaryChange := req.Operation().GetKind() == ompb.Operation_CHANGE && !freesHistory(req)
+	if isCritical && isOrdinaryChange {
+		grows = true // even its entry in the log is too much now
+	}
 	err := s.node.View(func(tx *table.Txn) error {
 		if state.ChangesOnlyRights(tx, req) {
 			grows = isCritical
@@ -246,7 +254,18 @@ func (s *Server) room(req *ompb.Request) error {
 	if err != nil || !grows {
 		return err
 	}
-	return s.space.room(s.member.Voters() > 1 && !s.space.noSuccessor.Load())
+	hasSuccessor := s.member.Voters() > 1 && !s.space.noSuccessor.Load()
+	return s.space.errorIfFull(hasSuccessor)
+}
+
+// addsMetadata reports whether a request makes the tables grow, as far as the request alone shows that.
+func addsMetadata(req *ompb.Request) bool {
+	set := req.GetSetBucket()
+	if req.Operation().GetGrows() || set.GetAcl() != nil {
+		return true
+	}
+	document := set.GetDocument()
+	return len(document.GetContent()) > 0 && document.GetKind() != "lifecycle" // expiry rules free space
 }
 
 // takesRightsAway reports whether a request is exempt from the limits. If the tables cannot be read, it is not.
@@ -264,22 +283,25 @@ func rescues(req *ompb.Request) bool {
 	return req.GetUndeleteBucket() != nil || req.GetCreateSnapshot() != nil
 }
 
-// forkRowBytes is the space that a key of a fork is expected to take, with room for badger's compactions.
+// forkRowBytes is the space that a key of a fork is expected to take, with a margin for badger's compactions.
 const forkRowBytes = 2048
 
-// roomForFork returns an error if om's disk has no room for the keys that a fork will copy. fork may be nil.
-func (s *Server) roomForFork(fork *ompb.ForkBucket) error {
+// checkSpaceForFork returns an error if om's disk has no space for the keys that a fork will copy. fork may be nil.
+func (s *Server) checkSpaceForFork(fork *ompb.ForkBucket) error {
 	if fork == nil {
 		return nil
 	}
 	rows, err := raftnode.Read(s.node, func(tx *table.Txn) uint64 { return state.RowsOfForks(tx, fork.Source) })
 	if spare, _ := s.space.spare(0); err == nil && rows > spare/forkRowBytes {
-		return ozerr.New(ozerr.DiskFull, "the metadata disk has no room for the keys of another fork of this bucket")
+		return ozerr.New(ozerr.DiskFull, "the metadata disk has no space for the keys of another fork of this bucket")
 	}
 	return err
 }
 
 // freesHistory reports whether a change drops past versions, and cannot come through S3 in secure mode.
 func freesHistory(req *ompb.Request) bool {
-	return req.GetPurgeHistory() != nil || (req.GetDeleteSnapshot() != nil && !req.GetDeleteSnapshot().ProtectHistory)
+	if deletion := req.GetDeleteSnapshot(); deletion != nil {
+		return !deletion.ProtectHistory
+	}
+	return req.GetPurgeHistory() != nil
 }

@@ -42,7 +42,7 @@ func TestFullDiskOfOM(t *testing.T) {
 	disk.free.Store(1<<30 - 1)
 	s.lookAtSpace()
 	submit(t, s, setUser("mallory", `{"disabled":true}`))
-	if err := s.room(ompb.New(&ompb.SetUser{Name: "mallory", SealedSecret: []byte{}})); err != nil {
+	if err := s.checkSpace(ompb.New(&ompb.SetUser{Name: "mallory", SealedSecret: []byte{}})); err != nil {
 		t.Errorf("revoking a secret: %v", err)
 	}
 	createVolume := &ompb.Request{User: "u", Op: &ompb.Request_CreateVolume{CreateVolume: &ompb.CreateVolume{Volume: "volume"}}}
@@ -90,14 +90,14 @@ func TestFullDiskOfOM(t *testing.T) {
 		t.Errorf("a document in the reserve: %v", err)
 	}
 	undo := func(deletes bool) error {
-		return s.room(ompb.New(&ompb.RestoreKeys{Ref: ref, ByAdministrator: true, Keys: []*ompb.KeyToRestore{{Delete: deletes}}}))
+		return s.checkSpace(ompb.New(&ompb.RestoreKeys{Ref: ref, ByAdministrator: true, Keys: []*ompb.KeyToRestore{{Delete: deletes}}}))
 	}
 	if undo(false) != nil || undo(true) == nil {
 		t.Errorf("in the reserve, an undo: %v; one that deletes: %v", undo(false), undo(true))
 	}
 	for _, free := range []uint64{3<<28 - 1, 3<<28 + 1} {
 		disk.free.Store(free)
-		if err := s.room(ompb.New(&ompb.ReplaceLocks{})); (err == nil) != (free > 3<<28) {
+		if err := s.checkSpace(ompb.New(&ompb.ReplaceLocks{})); (err == nil) != (free > 3<<28) {
 			t.Errorf("a release of locks with %d free bytes: %v", free, err)
 		}
 	}

@@ -77,7 +77,7 @@ func (s *Server) orderReplicas(locations map[uint64]*ompb.Replicas) {
 	for _, replicas := range locations {
 		s.dropOldAddresses(replicas.Nodes)
 		if replicas.Encoding == nil { // else the order says which shard a node has
-			s.nearestFirst(replicas.Nodes)
+			s.healthiestFirst(replicas.Nodes)
 		}
 	}
 }
@@ -89,8 +89,8 @@ func (s *Server) dropOldAddresses(nodes []*commonpb.Node) {
 	}
 }
 
-// nearestFirst orders replicas for reading: healthy before stale before dead.
-func (s *Server) nearestFirst(nodes []*commonpb.Node) {
+// healthiestFirst orders replicas for reading: healthy before stale before dead.
+func (s *Server) healthiestFirst(nodes []*commonpb.Node) {
 	rank := func(n *commonpb.Node) int {
 		switch s.view.Health(n.Id) {
 		case fleet.Healthy:

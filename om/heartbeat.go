@@ -90,13 +90,14 @@ func (s *Server) leaderHeartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb
 	for _, b := range hb.BadBlocks {
 		s.badBlock(t, hb.Node.Id, b)
 	}
-	t.repair.ReportCompared(hb.Node.Id, !hb.Comparing && !response.WantFullReport && hb.ReportedTerm == t.term)
+	hasReportedAll := !response.WantFullReport && hb.ReportedTerm == t.term
+	t.repair.ReportCompared(hb.Node.Id, hasReportedAll && !hb.Comparing)
 	if hb.AwaitsRebuild {
 		response.RebuildWaitsFor = t.repair.RebuildWaitsFor(hb.Node.Id)
 		response.Rebuilt = response.RebuildWaitsFor == ""
 	}
 	checked := t.lastCheck.Load()
-	response.Orders = withoutDoubtful(t.orders.Pending(hb.Node.Id, time.Now(), maxOrders), checked)
+	response.Orders = withoutUnsafeDeletions(t.orders.Pending(hb.Node.Id, time.Now(), maxOrders), checked)
 	response.DeletionsStopped = checked.GetDeletionsStopped()
 	t.tokens.SignOrders(response.Orders)
 	response.TokenKeys, err = s.tokenKeys.Valid()
@@ -122,12 +123,12 @@ func (s *Server) accept(hb *dnpb.Heartbeat) {
 func (s *Server) compareLogs(ctx context.Context, t *leaderState, hb *dnpb.Heartbeat) error {
 	stranger := !t.nodes.Has(hb.Node.Id) && !t.nodes.Empty()
 	switch {
-	case t.follows(hb.Node.Id):
+	case t.follows(hb.Node.Id): // compared earlier in this term
 	case stranger && hb.Acknowledged > s.node.Applied(): // up to there, it may have followed this om under another id
 		s.foreign.add(hb)
 		return ozerr.New(ozerr.Unavailable, "this datanode has worked for a copy of this cluster, with newer "+
 			"metadata: correct the addresses of the metadata servers, or empty its directories to use it here")
-	case !stranger && hb.Acknowledged > t.began:
+	case !stranger && hb.Acknowledged > t.began: // it knows of entries that this log lacked when the term began
 		if err := s.node.ReadIndex(ctx); err != nil {
 			return err
 		}
@@ -145,7 +146,7 @@ func (s *Server) compareLogs(ctx context.Context, t *leaderState, hb *dnpb.Heart
 func (s *Server) badBlock(t *leaderState, node string, b *dnpb.BadBlock) {
 	log := s.log.Warn().Uint64("container", b.GetBlock().GetContainer()).EmbedObject(s.view.Status(node)).
 		Str("reason", b.Reason)
-	if b.GetBlock().GetLocal() == 0 {
+	if b.GetBlock().GetLocal() == 0 { // the report is about the whole replica
 		log.Msg("incomplete replica reported")
 		t.repair.ReportIncompleteReplica(node, b.GetBlock().GetContainer())
 		return

@@ -34,7 +34,7 @@ func (s *Server) keyNotes(t *leaderState) (notes []*ompb.Note) {
 		return t.keyUses.Last(tx, t.gateways.Heard())
 	})
 	lines := s.describeKeys(t, count)
-	if more := len(lines) - shownKeys; more > 1 {
+	if more := len(lines) - shownKeys; more > 1 { // a single further key takes no more lines than the hint
 		lines = append(lines[:shownKeys], fmt.Sprintf(`"ozone admin rewrap --dry-run" lists %d more keys.`, more))
 	}
 	for _, line := range lines {

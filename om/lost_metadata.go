@@ -15,7 +15,7 @@ import (
 // stores. Followers refuse too, because any of them can become the leader at any time.
 func (s *Server) checkMetadata(req *ompb.Request) error {
 	if req.GetGetStatus() != nil || req.GetAdoptDatanodes() != nil {
-		return nil
+		return nil // an operator needs these to see the problem and to end it
 	}
 	if err := cmp.Or(s.checkFollowed(), s.checkReported()); err != nil && req.GetListNodes() == nil {
 		return err
@@ -26,7 +26,8 @@ func (s *Server) checkMetadata(req *ompb.Request) error {
 // checkReported returns an error until the first datanode has reported, however long that takes, because only datanodes
 // know whether the metadata is outdated. The code is NotLeader, after which clients retry any request.
 func (s *Server) checkReported() error {
-	if s.reported.Load() || s.released.Load() || s.cfg.DatanodeWait == 0 {
+	expectsNoDatanode := s.released.Load() || s.cfg.DatanodeWait == 0
+	if s.reported.Load() || expectsNoDatanode {
 		return nil
 	}
 	return ozerr.New(ozerr.NotLeader, "%s waits for the first datanode: start the datanodes, or if all are lost, "+
@@ -43,7 +44,8 @@ func (s *Server) checkAbandoned() error {
 	abandoned, err := raftnode.Read(s.node, func(tx *table.Txn) bool {
 		own := 0
 		for range table.Nodes.Scan(tx, nil, nil) {
-			if own++; own >= others || state.HasBuckets(tx) {
+			own++
+			if own >= others || state.HasBuckets(tx) {
 				return false
 			}
 		}

@@ -89,12 +89,16 @@ func (s *Server) leader(ctx context.Context) (*leaderState, error) {
 // state is not ready.
 func (s *Server) currentTerm() *leaderState {
 	term, ok := s.node.Leading()
-	if t := s.current.Load(); ok && t != nil && t.term == term {
+	if !ok {
+		return nil
+	}
+	if t := s.current.Load(); t != nil && t.term == term {
 		return t
 	}
 	return nil
 }
 
+// newLeaderState prepares a term: it logs what a new leader has to, and loads the leader's memory from the tables.
 func (s *Server) newLeaderState(ctx context.Context) (*leaderState, error) {
 	// Also waits for a leader that has only just been elected.
 	if err := s.node.ReadIndex(ctx); err != nil {
@@ -170,8 +174,12 @@ func (s *Server) loadTerm(t *leaderState) error {
 // has a term above all ids of its earlier histories.
 func (s *Server) skipIDs(ctx context.Context, term uint64) error {
 	next, err := raftnode.Read(s.node, func(tx *table.Txn) uint64 { return state.NextID(tx, "container") })
-	if err != nil || next >= term || term < raftnode.FirstTimedTerm {
+	if err != nil {
 		return err
+	}
+	isTimedTerm := term >= raftnode.FirstTimedTerm // only a term that follows from the clock exceeds all earlier ids
+	if next >= term || !isTimedTerm {
+		return nil
 	}
 	_, err = s.node.Change(ctx, ompb.New(&ompb.SkipIDs{To: term}))
 	return err

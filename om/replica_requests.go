@@ -60,7 +60,8 @@ func (s *Server) reportBadReplica(ctx context.Context, t *leaderState, req *ompb
 		return err
 	}
 	info, err := raftnode.Read(s.node, func(tx *table.Txn) *ompb.ContainerInfo { return state.Container(tx, id) })
-	if err == nil && info != nil && info.State == dnpb.ContainerState_OPEN {
+	isStillOpen := info != nil && info.State == dnpb.ContainerState_OPEN
+	if err == nil && isStillOpen {
 		return ozerr.New(ozerr.Unavailable, "another request is closing container %d, and may fail", id)
 	}
 	return err

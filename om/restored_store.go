@@ -43,12 +43,20 @@ func (s *Server) restoredStore() restoredStore {
 func (s *Server) hasJoinedRestoredStore(node string) bool {
 	r := s.restoredStore()
 	registered, err := s.isRegistered(node)
-	return err == nil && registered && r.RestoreInfo != nil && r.Recovery == r.latest
+	if err != nil || !registered {
+		return false
+	}
+	// After a later recovery, the datanode may have registered with other metadata than this.
+	return r.RestoreInfo != nil && r.Recovery == r.latest
 }
 
 // isOriginal reports whether a datanode of this cluster follows the original of the restored store.
 func (r restoredStore) isOriginal(hb *dnpb.Heartbeat) bool {
-	return r.RestoreInfo != nil && (hb.Recovery < r.Recovery || hb.Recovery > r.latest)
+	if r.RestoreInfo == nil {
+		return false
+	}
+	// The recoveries from the restore up to the latest one are this store's own.
+	return hb.Recovery < r.Recovery || hb.Recovery > r.latest
 }
 
 // objection returns what an operator has to do if one of the datanodes follows the original, and otherwise "".

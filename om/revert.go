@@ -8,8 +8,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// takeBack answers UndoSettings and ReleaseLocks.
-func (s *Server) takeBack(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
+// answerRevert answers UndoSettings and ReleaseLocks.
+func (s *Server) answerRevert(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	if err := s.node.ReadIndex(ctx); err != nil {
 		return nil, err
 	}
@@ -24,12 +24,21 @@ func (s *Server) takeBack(ctx context.Context, req *ompb.Request) (*ompb.Respons
 	return &ompb.Response{Result: &ompb.Response_ReleasedLocks{ReleasedLocks: released}}, err
 }
 
+// changesSetting reports whether a request changes the settings of a bucket, or is a user's change of IAM.
+func changesSetting(req *ompb.Request) bool {
+	switch {
+	case req.GetSetBucket() != nil, req.GetChangeTargets() != nil, req.GetSetQuota() != nil:
+		return true
+	case req.GetChangeIam() != nil:
+		return req.HasSigner()
+	}
+	return false
+}
+
 // chargeSettings returns an error if the user of a request floods the history of settings. Undos are exempt,
 // and so are requests that take rights away.
 func (s *Server) chargeSettings(req *ompb.Request) error {
-	ofBucket := req.GetSetBucket() != nil || req.GetChangeTargets() != nil || req.GetSetQuota() != nil
-	ofIAM := req.GetChangeIam() != nil && req.HasSigner()
-	if req.UndoesSetting || (!ofBucket && !ofIAM) {
+	if req.UndoesSetting || !changesSetting(req) {
 		return nil
 	}
 	if _, leads := s.node.Leading(); !leads {

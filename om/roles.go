@@ -8,7 +8,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// roles returns the members of the group as this om knows them, without those that the leader has removed.
+// roles returns the raft members as this om knows them, without those that the leader has removed.
 // Followers answer it too.
 func (s *Server) roles(ctx context.Context) (*ompb.Response, error) {
 	id, err := s.member.ClusterID()
@@ -25,7 +25,8 @@ func (s *Server) roles(ctx context.Context) (*ompb.Response, error) {
 			continue
 		}
 		role := membership.RoleOf(s.withAddress(m.Role))
-		role.Clock, role.Trouble = s.member.ClockTrouble(m.ID), m.Trouble()
+		role.Clock = s.member.ClockTrouble(m.ID)
+		role.Trouble = m.Trouble()
 		list.Roles = append(list.Roles, role)
 	}
 	return &ompb.Response{Result: &ompb.Response_Roles{Roles: list}}, nil

@@ -38,14 +38,15 @@ func (s *Server) checkIsRequested(time.Time) bool {
 func (s *Server) checkStore(ctx context.Context, t *leaderState) error {
 	began := time.Now()
 	if r := t.checks.Next(); r != nil {
-		pace := &check.Pace{Requests: s.clientRequests.Load}
+		throttle := &check.Throttle{Requests: s.clientRequests.Load}
 		report, err := s.runCheck(ctx, t, r.CheckStore, func(done float64) error {
 			r.Advance(began, done)
-			pace.Rest(ctx)
+			throttle.Rest(ctx)
 			return nil
 		})
 		if ctx.Err() != nil || s.node.Failed() { // the next om begins again
-			report, err = nil, ozerr.New(ozerr.Unavailable, "the metadata server has stopped during the check")
+			report = nil
+			err = ozerr.New(ozerr.Unavailable, "the metadata server has stopped during the check")
 		}
 		r.End(report, err)
 		return s.replaceWrongRows(ctx, report)
@@ -53,11 +54,11 @@ func (s *Server) checkStore(ctx context.Context, t *leaderState) error {
 	if due, err := s.checkIsDue(ctx, t); err != nil || !due {
 		return err
 	}
-	pace := &check.Pace{}
+	throttle := &check.Throttle{}
 	report, err := s.runCheck(ctx, t, &ompb.CheckStore{}, func(float64) error {
-		pace.Rest(ctx)
+		throttle.Rest(ctx)
 		if t.checks.Next() != nil {
-			return tasks.ErrNotYet
+			return tasks.ErrNotYet // the scheduled check yields to one that an operator waits for
 		}
 		return nil
 	})
@@ -66,11 +67,18 @@ func (s *Server) checkStore(ctx context.Context, t *leaderState) error {
 
 // isSettled reports whether all servers answer, and no repair is left. Datanodes that were replaced do not count.
 func (s *Server) isSettled(ctx context.Context, t *leaderState) bool {
+	isNewLeader := time.Since(t.since) < time.Minute // it may not have heard of all damage yet
+	if isNewLeader || !t.repair.IsSettled() {
+		return false
+	}
 	isAway := func(n fleet.Status) bool { return n.Health != fleet.Healthy && !t.repair.Replaced(n.ID) }
-	return time.Since(t.since) >= time.Minute && t.repair.IsSettled() && !slices.ContainsFunc(s.view.Nodes(), isAway) &&
-		!slices.ContainsFunc(s.newCheckedStore(t).OMs(ctx), func(om check.OM) bool { return om.Silent })
+	if slices.ContainsFunc(s.view.Nodes(), isAway) {
+		return false
+	}
+	return !slices.ContainsFunc(s.newCheckedStore(t).OMs(ctx), func(om check.OM) bool { return om.Silent })
 }
 
+// checkIsDue reports whether the scheduled check is due, or a failed check should be repeated early.
 func (s *Server) checkIsDue(ctx context.Context, t *leaderState) (bool, error) {
 	settled := func() bool { return s.isSettled(ctx, t) }
 	if s.cfg.CheckInterval > 0 && t.retry.Due(t.lastCheck.Load(), time.Now(), settled) {
@@ -79,6 +87,7 @@ func (s *Server) checkIsDue(ctx context.Context, t *leaderState) (bool, error) {
 	if s.cfg.CheckInterval == 0 || time.Since(t.since) < min(checkAfterStart, s.cfg.CheckInterval) {
 		return false, nil
 	}
+	// The first check is due one interval after the store began, which is when its oldest datanode registered.
 	born := t.since
 	for _, n := range t.nodes.All() {
 		if registered := time.Unix(0, n.RegisteredNs); registered.Before(born) {
@@ -115,9 +124,12 @@ func (s *Server) runCheck(ctx context.Context, t *leaderState, req *ompb.CheckSt
 	if err != nil {
 		return nil, err
 	}
-	report.StartedNs, report.FinishedNs, report.Progress = began.UnixNano(), time.Now().UnixNano(), 1
-	report.DeletionsStopped = report.DeletionsStopped && !req.ResumeDeletions &&
-		!isAccepted(before.GetLast(), report, req)
+	report.StartedNs = began.UnixNano()
+	report.FinishedNs = time.Now().UnixNano()
+	report.Progress = 1
+	if req.ResumeDeletions || isAccepted(before.GetLast(), report, req) {
+		report.DeletionsStopped = false
+	}
 	t.lastCheck.Store(shorten(report))
 	s.recordCheck(ctx, report)
 	return report, nil
@@ -126,16 +138,20 @@ func (s *Server) runCheck(ctx context.Context, t *leaderState, req *ompb.CheckSt
 // isAccepted reports whether a scheduled check has found exactly the errors that an operator has already
 // accepted by resuming deletions.
 func isAccepted(last, now *ompb.CheckReport, req *ompb.CheckStore) bool {
+	isScheduled := req.Id == ""
+	deletionsWereRunning := last != nil && !last.DeletionsStopped
+	if !isScheduled || !deletionsWereRunning {
+		return false
+	}
 	errorsOf := func(r *ompb.CheckReport) (texts []string) {
 		for _, f := range shorten(r).Findings {
-			if check.DoubtsMetadata(f) {
+			if check.SuspectsMetadata(f) {
 				texts = append(texts, f.Text)
 			}
 		}
 		return texts
 	}
-	return req.Id == "" && len(errorsOf(now)) > 0 && last != nil && !last.DeletionsStopped &&
-		slices.Equal(errorsOf(last), errorsOf(now))
+	return len(errorsOf(now)) > 0 && slices.Equal(errorsOf(last), errorsOf(now))
 }
 
 // recordCheck logs a result and stores it in the metadata. A failure to store it is only logged, so
@@ -187,10 +203,10 @@ func (s *Server) replaceWrongRows(ctx context.Context, report *ompb.CheckReport)
 	return s.node.View(func(tx *table.Txn) error { return tx.Export(io.Discard) })
 }
 
-// withoutDoubtful removes the orders that delete bytes on which the last check casts doubt. They stay pending. If the
-// metadata is in doubt, nothing is deleted. A damaged container only keeps its surplus replicas and shards, because
+// withoutUnsafeDeletions removes the deletions that are unsafe after the last check. They stay pending. If the
+// metadata is suspect, nothing is deleted. A damaged container only keeps its surplus replicas and shards, because
 // they may have the last good copy of a block.
-func withoutDoubtful(orders []*dnpb.Order, last *ompb.CheckReport) []*dnpb.Order {
+func withoutUnsafeDeletions(orders []*dnpb.Order, last *ompb.CheckReport) []*dnpb.Order {
 	return slices.DeleteFunc(orders, func(o *dnpb.Order) bool {
 		if removal := o.GetDeleteContainer(); removal != nil {
 			return last.GetDeletionsStopped() || check.FoundDamage(last, removal.Container)

@@ -93,7 +93,7 @@ func TestAFindingHoldsBackOnlyWhatItCastsDoubtOn(t *testing.T) {
 		nil: {1, 2, 3, 4}, {DamagedContainers: []uint64{7}}: {2, 3, 4}, {DeletionsStopped: true}: {4},
 	} {
 		var sent []uint64
-		for _, order := range withoutDoubtful([]*dnpb.Order{
+		for _, order := range withoutUnsafeDeletions([]*dnpb.Order{
 			{Id: 1, What: &dnpb.Order_DeleteContainer{DeleteContainer: &dnpb.DeleteContainer{Container: 7}}},
 			{Id: 2, What: &dnpb.Order_DeleteContainer{DeleteContainer: &dnpb.DeleteContainer{Container: 8}}},
 			{Id: 3, What: &dnpb.Order_DeleteBlocks{DeleteBlocks: &dnpb.DeleteBlocks{}}},

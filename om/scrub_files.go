@@ -36,7 +36,7 @@ func (s *Server) scrubFiles() ([]*ompb.Finding, error) {
 		}
 		saved := keyfile.InUseName(key.path, key.content)
 		if _, err := atomicfile.CreateFile(saved, key.content); err != nil {
-			saved = "your copy of the key"
+			saved = "your copy of the key" // the advice below cannot name a file
 		}
 		damage = append(damage, &ompb.Finding{Severity: ompb.Finding_WARNING, Text: fmt.Sprintf(
 			"%s no longer has the key that is in use; unless you have changed the key, replace the file with %s",

@@ -34,7 +34,7 @@ func (s *Server) getBackup(ctx context.Context, req *ompb.GetBackup) (*ompb.Resp
 	if err := s.node.WaitApplied(waiting, req.AtLeast); err != nil {
 		return nil, ozerr.Wrap(ozerr.Unavailable, err, "%s lags behind the leader", s.cfg.ID)
 	}
-	if req.Id == "" && req.Node != "" {
+	if req.Id == "" && req.Node != "" { // a datanode asks for a new backup, but only a few are to keep one
 		if keeps, err := s.keepsBackups(req.Node); err != nil || !keeps {
 			return &ompb.Response{Result: &ompb.Response_Backup{Backup: &ompb.BackupPart{}}}, err
 		}
@@ -48,20 +48,23 @@ func (s *Server) getBackup(ctx context.Context, req *ompb.GetBackup) (*ompb.Resp
 
 // backupPart returns a part of a base, or the changes that continue the caller's backup.
 func (s *Server) backupPart(ctx context.Context, req *ompb.GetBackup) (*ompb.BackupPart, error) {
-	if own := s.node.Identity(); req.WithBlocks && (own.Cluster != req.Cluster || own.Recovery != req.Recovery) {
+	own := s.node.Identity()
+	isOfOtherMetadata := own.Cluster != req.Cluster || own.Recovery != req.Recovery
+	if req.WithBlocks && isOfOtherMetadata {
+		// This log does not continue the caller's backup. Without the caller's position, the request gets a new base.
 		req = &ompb.GetBackup{WithBlocks: true, Id: req.Id, Offset: req.Offset, ExcludedBuckets: req.ExcludedBuckets}
 	}
 	if req.Term == 0 || req.WithBlocks {
 		return s.spool.Read(ctx, req, s.node.Stats().Applied)
 	}
 	changes, index, term, err := s.node.Changes(req.Node, req.Have, req.Term)
-	h, unread := raftnode.Read(s.node, s.backupHeader) // afterwards, so that no recovery is among the changes
+	h, headerErr := raftnode.Read(s.node, s.backupHeader) // afterwards, so that no recovery is among the changes
 	switch {
-	case unread != nil:
-		return nil, unread
-	case errors.Is(err, raftnode.ErrNoChanges) || h.Cluster != req.Cluster || h.Recovery != req.Recovery:
-		return &ompb.BackupPart{Id: "none"}, nil
-	case err != nil || len(changes) == 0:
+	case headerErr != nil:
+		return nil, headerErr
+	case errors.Is(err, raftnode.ErrNoChanges), h.Cluster != req.Cluster, h.Recovery != req.Recovery:
+		return &ompb.BackupPart{Id: "none"}, nil // the caller needs a new base
+	case err != nil || len(changes) == 0: // Wrap returns nil for nil
 		return &ompb.BackupPart{Index: index}, ozerr.Wrap(ozerr.Unavailable, err, "read the log")
 	}
 	h.After = req.Have
@@ -80,15 +83,17 @@ func (s *Server) keepsBackups(node string) (keeps bool, err error) {
 }
 
 // backupKeepers returns the ids of the datanodes that should keep copies of the metadata: the first backupHolders that
-// are in service, not dead, and have room, in the order of their ids. Datanodes on different machines come first.
+// are in service, not dead, and have space, in the order of their ids. Datanodes on different machines come first.
 func (s *Server) backupKeepers(tx *table.Txn) (ids []string) {
-	var neighbours []string
+	var neighbours []string // on a machine that has a keeper already
 	machines := map[fleet.FailureDomain]bool{}
 	for _, n := range table.Nodes.Scan(tx, nil, nil) {
 		st := s.view.Status(n.GetNode().GetId())
 		machine := fleet.DomainOf(n.GetNode())
+		isAway := n.State() != ompb.InService || st.Health == fleet.Dead
 		switch {
-		case n.State() != ompb.InService || st.Health == fleet.Dead || !st.HasDisk(ombackup.MinFree):
+		case isAway || !st.HasDisk(ombackup.MinFree):
+			continue
 		case machines[machine]:
 			neighbours = append(neighbours, st.ID)
 		default:
@@ -112,14 +117,18 @@ func (s *Server) makeBackup(req *ompb.GetBackup, write func(ombackup.Header, fun
 		if !req.WithBlocks {
 			return write(h, tx.Export)
 		}
+		// If the log still reaches back to the caller's last backup, the changes since then replace a full export.
 		metadata := tx.Export
 		if _, _, _, err := s.node.ChangesUpTo(storeBackup, req.Have, req.Term, h.Index, h.Term); err == nil {
-			h.After, metadata = req.Have, func(w io.Writer) error { return s.writeChanges(w, req, h) }
+			h.After = req.Have
+			metadata = func(w io.Writer) error { return s.writeChanges(w, req, h) }
 		}
-		// The log is kept from here on, for the changes after this backup.
+		// This empty read makes om keep its log from here on, for the changes after this backup.
 		_, _, _, _ = s.node.ChangesUpTo(storeBackup+" next", h.Index, h.Term, h.Index, h.Term)
 		excluded := state.ExcludedBuckets(tx, req.ExcludedBuckets)
-		h.WithBlocks, h.Excluded, h.Churn = true, excluded.Hash(), largestChurn(tx, excluded)
+		h.WithBlocks = true
+		h.Excluded = excluded.Hash()
+		h.Churn = largestChurn(tx, excluded)
 		return write(h, func(w io.Writer) error {
 			if err := cmp.Or(ombackup.WriteBlocks(w, excluded.OtherBlocksSince(tx, h.After)), tx.Err()); err != nil {
 				return err
@@ -151,12 +160,18 @@ const storeBackup = "the store"
 // writeChanges writes the entries of the log between the caller's backup and a new one.
 func (s *Server) writeChanges(w io.Writer, req *ompb.GetBackup, h ombackup.Header) (err error) {
 	var changes []byte
-	for index, term := req.Have, req.Term; index < h.Index && err == nil; {
-		if changes, index, term, err = s.node.ChangesUpTo(storeBackup, index, term, h.Index, h.Term); err == nil {
-			_, err = w.Write(changes)
+	index := req.Have
+	term := req.Term
+	for index < h.Index {
+		changes, index, term, err = s.node.ChangesUpTo(storeBackup, index, term, h.Index, h.Term)
+		if err != nil {
+			return err
+		}
+		if _, err := w.Write(changes); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 func (s *Server) backupHeader(tx *table.Txn) ombackup.Header {
@@ -164,9 +179,9 @@ func (s *Server) backupHeader(tx *table.Txn) ombackup.Header {
 		Time: time.Now().UTC(), Recovery: state.Recovery(tx), Secure: s.cfg.Secure}
 }
 
-// backupRoom returns how many bytes backups may use. Like compactions, backups leave what om needs. Uploads leave
+// spaceForBackups returns how many bytes backups may use. Like compactions, backups leave what om needs. Uploads leave
 // more than that, so a full store can still be backed up if its compressed metadata fit into the difference.
-func (s *Server) backupRoom() (uint64, error) {
+func (s *Server) spaceForBackups() (uint64, error) {
 	capacity, free, err := s.diskSpace()
 	if err != nil {
 		return 0, err

@@ -148,7 +148,7 @@ func (t *leaderState) missingPaths(ctx context.Context, past bool) (paths []stri
 // any reader of a bucket can trigger such a request.
 func (s *Server) getStatus(ctx context.Context, t *leaderState, req *ompb.GetStatus) (*ompb.ClusterStatus, error) {
 	if req.TestDisks {
-		_, _, err := s.takeCensus(ctx, t, true)
+		_, _, err := s.takeCensus(ctx, t, withTestWrites)
 		return &ompb.ClusterStatus{}, err
 	}
 	if req.RoomFor == nil {
@@ -187,7 +187,7 @@ func (s *Server) describeStore(tx *table.Txn, f *status.Facts) {
 	}
 	f.Backups = backupHolders
 	if id := state.Recovery(tx); id > 0 {
-		f.Recovered = time.UnixMicro(int64(id))
+		f.Recovered = time.UnixMicro(int64(id)) // the id of a recovery is its time
 	}
 	if s.cfg.Secure {
 		f.Unreadable = s.secrets.Sealer.Unreadable(tx)
@@ -196,10 +196,12 @@ func (s *Server) describeStore(tx *table.Txn, f *status.Facts) {
 	f.Past = s.history.PastBytes(tx)
 }
 
+// describeForeignNodes adds the datanodes that follow other metadata: those that could be adopted, and all others.
 func (s *Server) describeForeignNodes(t *leaderState, f *status.Facts) {
 	restored := s.restoredStore()
 	for _, n := range s.foreign.list() {
-		if n.ClusterId == t.identity.Cluster && n.Recovery < t.identity.Recovery && !restored.isOriginal(n.Heartbeat) {
+		isFromBeforeRecovery := n.ClusterId == t.identity.Cluster && n.Recovery < t.identity.Recovery
+		if isFromBeforeRecovery && !restored.isOriginal(n.Heartbeat) {
 			f.Unadopted = append(f.Unadopted, describeNode(n.Node))
 		} else {
 			f.Foreign = append(f.Foreign, fmt.Sprintf("%s: %v", describeNode(n.Node), identityOf(n.Heartbeat)))
@@ -223,8 +225,11 @@ func (s *Server) describeOMs(oms []membership.Standing, f *status.Facts) {
 
 // openTo returns the address of this om if the cluster is in open mode by default, and other machines may reach it.
 func (s *Server) openTo() string {
+	if s.cfg.Secure || s.cfg.ChosenMode {
+		return ""
+	}
 	host, _, err := net.SplitHostPort(s.RPCAddr())
-	if ip := net.ParseIP(host); s.cfg.Secure || s.cfg.ChosenMode || err != nil || (ip != nil && ip.IsLoopback()) {
+	if err != nil || net.ParseIP(host).IsLoopback() {
 		return ""
 	}
 	return s.RPCAddr()

@@ -68,6 +68,7 @@ func (s *Server) SubmitToLeader(ctx context.Context, req *ompb.Request) (*ompb.R
 	return resp, err
 }
 
+// dispatch answers the requests about the group of oms itself. All others need metadata that the datanodes follow.
 func (s *Server) dispatch(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	if !s.isOpen() {
 		return s.member.EarlyResponse(req)
@@ -99,6 +100,7 @@ func (s *Server) dispatch(ctx context.Context, req *ompb.Request) (*ompb.Respons
 	return s.answerClient(ctx, req)
 }
 
+// group answers GetGroup with this om's state in the raft group, and on request with the damage in its files.
 func (s *Server) group(req *ompb.GetGroup) (resp *ompb.Response, err error) {
 	var damage []*ompb.Finding
 	if req.GetScrub() {
@@ -108,7 +110,8 @@ func (s *Server) group(req *ompb.GetGroup) (resp *ompb.Response, err error) {
 	}
 	if resp, err = s.member.Info(); err == nil {
 		info := resp.GetGroup()
-		info.Damage, info.Unadopted = damage, info.Recovery != 0 && s.checkFollowed() != nil
+		info.Damage = damage
+		info.Unadopted = info.Recovery != 0 && s.checkFollowed() != nil
 	}
 	return resp, err
 }
@@ -135,7 +138,7 @@ func (s *Server) answerClient(ctx context.Context, req *ompb.Request) (*ompb.Res
 			return nil, ozerr.New(ozerr.PermissionDenied, "only the metadata server itself turns off object lock")
 		}
 	case *ompb.Request_UndoSettings, *ompb.Request_ReleaseLocks:
-		return s.takeBack(ctx, req)
+		return s.answerRevert(ctx, req)
 	case *ompb.Request_SetUser:
 		if op.SetUser.SealedSecret != nil {
 			return nil, ozerr.New(ozerr.PermissionDenied, "only the metadata server itself sets sealed secrets")
@@ -158,7 +161,7 @@ func (s *Server) answerClient(ctx context.Context, req *ompb.Request) (*ompb.Res
 
 // lead answers a request from the leader's memory.
 func (s *Server) lead(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
-	if err := s.room(req); err != nil {
+	if err := s.checkSpace(req); err != nil {
 		return nil, err
 	}
 	t, err := s.leader(ctx)
@@ -215,7 +218,7 @@ func (s *Server) lead(ctx context.Context, req *ompb.Request) (*ompb.Response, e
 		return nil, ozerr.New(ozerr.NotSupported, "this store was not started with several folders. "+
 			`To move it to a bigger disk, stop the server, copy its folder with "cp -a", `+
 			"rename the old folder, and start with the copy. "+
-			"For redundancy, start it with further folders: a second disk becomes a mirror, and adds no room. "+
+			"For redundancy, start it with further folders: a second disk becomes a mirror, and adds no space. "+
 			"Separate datanodes have the setting hdds.datanode.dir instead")
 	case *ompb.Request_ListenEvents:
 		return s.listenEvents(ctx, op.ListenEvents)
@@ -229,7 +232,7 @@ func (s *Server) write(ctx context.Context, req *ompb.Request) (*ompb.Response, 
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(s.room(req), s.events.CheckTargets(req), s.checkNodeChange(req)); err != nil {
+	if err := errors.Join(s.checkSpace(req), s.events.CheckTargets(req), s.checkNodeChange(req)); err != nil {
 		return nil, err
 	}
 	if err := s.chargeSettings(req); err != nil {
@@ -240,20 +243,22 @@ func (s *Server) write(ctx context.Context, req *ompb.Request) (*ompb.Response, 
 	}
 	req = blocks.WithoutTokens(req)
 	resp, err := s.node.Propose(ctx, req)
-	if err == nil && resp.Error == nil {
-		if t := s.current.Load(); t != nil {
-			t.blocks.Committed(req)
-			if op := req.GetForgetNode(); op != nil {
-				t.repair.NodeForgotten(op.Node)
-			}
-			if req.GetSetBucket().GetReplicationConfig() != nil {
-				s.schemeChanged(ctx, t)
-			}
+	if err != nil || resp.Error != nil {
+		return resp, err
+	}
+	// The change is committed, so the leader's memory has to follow.
+	if t := s.current.Load(); t != nil {
+		t.blocks.Committed(req)
+		if op := req.GetForgetNode(); op != nil {
+			t.repair.NodeForgotten(op.Node)
 		}
-		s.events.SendTests(req)
-		if req.GetUndeleteBucket() != nil {
-			err = s.catchUpWithGrowth(ctx, resp.GetBucket())
+		if req.GetSetBucket().GetReplicationConfig() != nil {
+			s.schemeChanged(ctx, t)
 		}
+	}
+	s.events.SendTests(req)
+	if req.GetUndeleteBucket() != nil {
+		err = s.catchUpWithGrowth(ctx, resp.GetBucket())
 	}
 	return resp, err
 }

@@ -44,19 +44,20 @@ func (s *Server) measureUse(t *leaderState) (status.Space, error) {
 			Buckets: buckets, Datanodes: s.view.Contents(), OMs: dirsize.Of(s.cfg.Dir) * uint64(s.member.Voters()),
 			Versioned: versioned,
 		}
+		// The longer a measurement takes, the longer its result is used, so that polls cannot keep the leader busy.
 		t.used.until = began.Add(measuringRest * time.Since(began))
 	}
 	return t.used.last, nil
 }
 
-// adviseIfFull adds to the error of full datanodes what will make room. It returns other errors as they are.
+// adviseIfFull adds to the error of full datanodes what will free space. It returns other errors as they are.
 func (s *Server) adviseIfFull(t *leaderState, err error) error {
 	full, ok := errors.AsType[*ozerr.Error](err)
 	if !ok || full.Code != ozerr.DiskFull {
 		return err
 	}
-	space, unknown := s.measureUse(t)
-	if unknown != nil {
+	space, measureErr := s.measureUse(t)
+	if measureErr != nil {
 		return err
 	}
 	advice := space.AdviceForWriters(t.lastCheck.Load().GetDeletionsStopped())

@@ -116,7 +116,9 @@ func (s *Server) page(ctx context.Context) (*page, error) {
 		}
 	}
 	status := s.statusOrOutage(ctx)
-	p.Problems, p.Room, p.MayFail = status.Problems, status.RoomBytes, status.Safety.GetSummary()
+	p.Problems = status.Problems
+	p.Room = status.RoomBytes
+	p.MayFail = status.Safety.GetSummary()
 	return p, err
 }
 
