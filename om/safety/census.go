@@ -87,7 +87,7 @@ type Service struct {
 	Group
 	Outage string // the sentence that says what would happen
 
-	// Full holds the servers that work, but have no room. Only failures lower the need from Wanted to Need.
+	// Full holds the servers that work, but have no space. Only failures lower the need from Wanted to Need.
 	Full []Copy
 	// AcrossMachines says that the servers of one machine are not enough, however many they are.
 	AcrossMachines bool
@@ -135,7 +135,8 @@ func holdersOf[S comparable](g Group, least Condition, find func(id string) (_ S
 	servers := make([]S, 0, len(g.Copies))
 	for _, c := range g.Copies {
 		server, condition, known := find(c.Server)
-		if known && min(c.Condition, condition) >= least && !slices.Contains(servers, server) {
+		isGoodEnough := known && min(c.Condition, condition) >= least
+		if isGoodEnough && !slices.Contains(servers, server) {
 			servers = append(servers, server)
 		}
 	}

@@ -14,12 +14,12 @@ const anywhere = -1
 // newDomains puts servers into one domain if they have a key in common, directly or through other servers.
 func newDomains(servers []Server, keys func(Server) []string) domains {
 	d := make(domains, len(servers))
-	first := map[string]int{}
+	first := map[string]int{} // the first server with each key
 	for i, s := range servers {
 		d[i] = i
 		for _, key := range keys(s) {
 			if other, seen := first[key]; seen {
-				d[:i+1].merge(d[i], d[other])
+				d[:i+1].merge(d[i], d[other]) // the later servers have no domain yet
 			} else {
 				first[key] = i
 			}
@@ -45,6 +45,8 @@ func diskKeys(s Server) (keys []string) {
 	return keys
 }
 
+// fileSystemKeys returns a name for the file system of a disk, or none if it is unknown. A device number is unique only
+// on one machine.
 func fileSystemKeys(s Server, d Disk) []string {
 	if d.Device == 0 {
 		return nil
@@ -104,7 +106,7 @@ func newRacks(servers []Server) domains {
 func (d domains) mayFail(holders []int, need int) (n uint32) {
 	spare := len(holders) - need
 	seen := make([]int, 0, 32)
-	sizes := make([]int, 0, 32)
+	sizes := make([]int, 0, 32) // sizes[i] is the number of holders in the domain seen[i]
 	for _, server := range holders {
 		switch i := slices.Index(seen, d[server]); {
 		case d[server] == anywhere:
@@ -118,7 +120,8 @@ func (d domains) mayFail(holders []int, need int) (n uint32) {
 	}
 	slices.Sort(sizes)
 	for _, size := range slices.Backward(sizes) {
-		if spare -= size; spare >= 0 {
+		spare -= size
+		if spare >= 0 {
 			n++
 		}
 	}

@@ -17,7 +17,8 @@ import (
 const (
 	// announcementWait is the time within which a gateway that works announces itself. It does so every two seconds.
 	announcementWait = 2500 * time.Millisecond
-	gatewaysKept     = time.Hour // a gateway that has stopped can be named for this long
+	runningWithin    = 2 * announcementWait // a gateway still counts as running if it has missed one announcement
+	gatewaysKept     = time.Hour            // a gateway that has stopped can be named for this long
 	maxGateways      = 10_000
 )
 
@@ -54,7 +55,7 @@ func (g *Gateways) OlderThan(level uint32) string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, a := range g.byID {
-		if a.FeatureLevel < level && time.Since(a.at) < 2*announcementWait {
+		if a.FeatureLevel < level && time.Since(a.at) < runningWithin {
 			return a.Name
 		}
 	}
@@ -75,7 +76,7 @@ func (g *Gateways) Heard() (running []*ompb.AnnounceGateway) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(g.byID)) {
-		if a := g.byID[id]; time.Since(a.at) < 2*announcementWait {
+		if a := g.byID[id]; time.Since(a.at) < runningWithin {
 			running = append(running, a.AnnounceGateway)
 		}
 	}
@@ -112,7 +113,7 @@ func (g *Gateways) since(asked time.Time) (servers []Server, expected bool) {
 		switch {
 		case a.at.After(asked):
 			s.Condition = Good
-		case asked.Sub(a.at) < 2*announcementWait:
+		case asked.Sub(a.at) < runningWithin:
 			s.Condition = Unconfirmed
 			expected = true
 		}
@@ -157,6 +158,7 @@ func (c *Census) keepOneWithout(gateways []Server, hasProblem func(*ompb.Announc
 	for _, s := range gateways {
 		switch {
 		case s.Condition == Gone:
+			continue
 		case hasProblem(s.Announced):
 			affected = true
 		default:
@@ -174,7 +176,7 @@ func decryptionServices(gateways []Server) (services []Service) {
 	inUse := map[string]bool{}
 	for _, s := range running {
 		if keys := s.Announced.GetEncryptionKeys(); len(keys) > 0 {
-			inUse[keys[0]] = true
+			inUse[keys[0]] = true // the first key encrypts new objects
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(inUse)) {
@@ -200,7 +202,7 @@ func (c *Census) gatewaysToTry(stopped []int) (stopping, remaining []string) {
 	vault := false
 	for i, s := range c.Servers {
 		switch a := s.Announced; {
-		case a == nil || s.Condition == Gone:
+		case a == nil || s.Condition == Gone: // not a running gateway
 		case slices.Contains(stopped, i):
 			stopping = append(stopping, a.Title())
 			leavingKeys = append(leavingKeys, a.EncryptionKeys...)

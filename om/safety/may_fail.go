@@ -21,7 +21,7 @@ func (c *Census) MayFail() *ompb.Safety {
 	s.ShortMetadata = len(x.holders(c.Metadata, Good)) < c.Metadata.Wanted
 	for _, g := range c.Data {
 		switch {
-		case len(x.holders(g, Good)) >= g.Wanted:
+		case len(x.holders(g, Good)) >= g.Wanted: // the container is complete
 		case len(x.holders(g, Damaged)) < g.Need:
 			s.UnreadableContainers++
 		case len(x.holders(g, Unconfirmed)) < g.Wanted:
@@ -70,6 +70,7 @@ func Unknown() *ompb.Safety {
 	return &ompb.Safety{Unknown: true, Summary: "It is unknown at the moment which losses the store survives."}
 }
 
+// summary says in a few sentences which losses the store survives.
 func (x *index) summary(s *ompb.Safety) string {
 	switch {
 	case s.UnreadableContainers > 0:
@@ -98,12 +99,12 @@ func (x *index) summary(s *ompb.Safety) string {
 
 // uploadsDependOnOne reports whether the loss of one of the failure domains with a datanode would cause an outage.
 func (x *index) uploadsDependOnOne(d domains) bool {
-	members := map[int][]int{}
+	byDomain := map[int][]int{}
 	for server, domain := range d {
-		members[domain] = append(members[domain], server)
+		byDomain[domain] = append(byDomain[domain], server)
 	}
 	isDatanode := func(i int) bool { return x.Servers[i].Kind == Datanode }
-	for _, servers := range members {
+	for _, servers := range byDomain {
 		if slices.ContainsFunc(servers, isDatanode) && len(x.outages(servers)) > 0 {
 			return true
 		}
@@ -115,7 +116,7 @@ func (x *index) uploadsDependOnOne(d domains) bool {
 func (x *index) weakness(subject string, groups []Group) string {
 	withoutSpare := func(g Group) bool { return len(x.holders(g, Good)) <= g.Need }
 	switch i := slices.IndexFunc(groups, withoutSpare); {
-	case i < 0:
+	case i < 0: // every group has a spare copy, so the copies must share a disk
 		return subject + " several copies on one disk"
 	case len(x.holders(groups[i], Good)) < groups[i].Need:
 		return subject + " too few copies that are known to be good"

@@ -37,8 +37,8 @@ func (c *Census) MayStop(names []string) (*ompb.StopAnswer, error) {
 	return answer, nil
 }
 
-// addUsableSpace says how much can be uploaded while some servers are away, and objects if their absence would leave a
-// store that has space without any.
+// addUsableSpace says how much can be uploaded while some servers are away. It adds a reason against the stop if the
+// store has space now, but would have none without these servers.
 func (x *index) addUsableSpace(answer *ompb.StopAnswer, stopped []int) {
 	var datanodes []string
 	for _, i := range stopped {
@@ -46,7 +46,8 @@ func (x *index) addUsableSpace(answer *ompb.StopAnswer, stopped []int) {
 			datanodes = append(datanodes, x.Servers[i].ID)
 		}
 	}
-	if len(datanodes) == 0 || x.UsableWithout == nil || len(answer.Reasons) > 0 {
+	spaceMatters := len(datanodes) > 0 && len(answer.Reasons) == 0
+	if !spaceMatters || x.UsableWithout == nil {
 		return
 	}
 	answer.UsableBytes = new(x.UsableWithout(datanodes...))
@@ -63,7 +64,8 @@ func (x *index) objections(stopped []int) (reasons []string) {
 	})
 	containers := 0
 	for _, g := range x.Data {
-		if x.dependsOn(g, stopped) || (blind && len(x.holders(g, Good)) < g.Need) {
+		mayLoseLastCopy := blind && len(x.holders(g, Good)) < g.Need
+		if x.dependsOn(g, stopped) || mayLoseLastCopy {
 			containers++
 		}
 	}
@@ -82,7 +84,8 @@ func (x *index) objections(stopped []int) (reasons []string) {
 func (x *index) outages(stopped []int) (reasons []string) {
 	for _, service := range x.Services {
 		service.Need = x.needWithout(service, stopped)
-		if x.dependsOn(service.Group, stopped) || (service.AcrossMachines && x.leavesOneMachine(service, stopped)) {
+		lacksMachines := service.AcrossMachines && x.leavesOneMachine(service, stopped)
+		if x.dependsOn(service.Group, stopped) || lacksMachines {
 			reasons = append(reasons, service.Outage)
 		}
 	}
@@ -108,7 +111,7 @@ func (x *index) leavesOneMachine(s Service, stopped []int) bool {
 // allocator (leastNodes): a write makes do with fewer replicas if datanodes have failed, but not if they are full.
 func (x *index) needWithout(s Service, stopped []int) int {
 	working := x.remaining(s.Group, stopped)
-	for _, full := range x.holders(Group{Copies: s.Full}, Gone) {
+	for _, full := range x.holders(Group{Copies: s.Full}, Gone) { // Gone or better: in any condition
 		if !slices.Contains(stopped, full) {
 			working++
 		}

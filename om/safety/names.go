@@ -30,9 +30,13 @@ func (x *index) resolve(names []string) (servers []int, err error) {
 // Until a gateway serves the backup, it may be on any disk.
 func (x *index) backupLostWith(servers []int) []int {
 	return x.where(func(backup Server) bool {
+		if backup.Kind != Backup {
+			return false
+		}
 		unlocated := backup.Condition != Good && backup.Disks == nil
-		return backup.Kind == Backup && slices.ContainsFunc(servers, func(i int) bool {
-			return x.Servers[i].Kind == Datanode && (unlocated || x.disks[i] == x.disks[x.positions[backup.ID]])
+		return slices.ContainsFunc(servers, func(i int) bool {
+			mayShareDisk := unlocated || x.disks[i] == x.disks[x.positions[backup.ID]]
+			return x.Servers[i].Kind == Datanode && mayShareDisk
 		})
 	})
 }
@@ -52,7 +56,8 @@ func (x *index) where(matches func(Server) bool) (servers []int) {
 // same kernel, unless these servers report different machine names, as they do in Docker containers.
 func (x *index) named(name string) []int {
 	isName := func(other string) bool { return other != "" && strings.EqualFold(other, name) }
-	agree, differ := map[string]bool{}, map[string]bool{"": true} // by boot id
+	agree := map[string]bool{}          // the boot ids of the kernels with a server that has this machine name
+	differ := map[string]bool{"": true} // those with another machine name; an unknown boot id proves nothing
 	for _, s := range x.Servers {
 		if isName(s.Machine) {
 			agree[s.BootID] = true
@@ -61,13 +66,16 @@ func (x *index) named(name string) []int {
 		}
 	}
 	return x.where(func(s Server) bool {
-		return slices.ContainsFunc(s.Names, isName) || isName(s.Machine) || (agree[s.BootID] && !differ[s.BootID])
+		hasName := slices.ContainsFunc(s.Names, isName) || isName(s.Machine)
+		isOnNamedKernel := agree[s.BootID] && !differ[s.BootID]
+		return hasName || isOnNamedKernel
 	})
 }
 
 // onDisk returns the servers with a directory in the folder "/path" or "NAME:/path", or on the same file system.
 func (x *index) onDisk(name string) (servers []int) {
-	candidates, folder := x.where(func(Server) bool { return true }), name
+	candidates := x.where(func(Server) bool { return true })
+	folder := name
 	if !path.IsAbs(name) {
 		owner, rest, isDisk := strings.Cut(name, ":/")
 		if !isDisk {
@@ -81,7 +89,8 @@ func (x *index) onDisk(name string) (servers []int) {
 	for _, i := range candidates {
 		for _, d := range x.Servers[i].Disks {
 			if strings.HasPrefix(path.Clean(d.Path)+"/", prefix) {
-				servers, fileSystems = append(servers, i), append(fileSystems, fileSystemKeys(x.Servers[i], d)...)
+				servers = append(servers, i)
+				fileSystems = append(fileSystems, fileSystemKeys(x.Servers[i], d)...)
 			}
 		}
 	}

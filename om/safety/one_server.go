@@ -20,6 +20,7 @@ type MemberDisk struct {
 // UseDisks changes the census of a single om and its datanodes into that of a store on several disks. Each
 // disk takes the condition of its datanode, which has just checked the disk.
 func (c *Census) UseDisks(set DiskSet) {
+	// The only om is needed for requests, but the copies of the metadata are the journals on the disks.
 	server := Service{Group: c.Metadata, Outage: "This store has only one server."}
 	voters := Service{Outage: "Fewer than half of the disks would work, so the store would be read-only."}
 	c.Metadata = Group{Need: 1, Wanted: set.JournalCopies}
@@ -34,7 +35,8 @@ func (c *Census) UseDisks(set DiskSet) {
 			voters.Copies = append(voters.Copies, own)
 		}
 		if !d.Journal {
-			own.Condition = Gone // but if no copy is left, any disk may be needed for the rescue
+			// The disk has no copy. It is listed anyway: if no copy is left, any disk may be needed for the rescue.
+			own.Condition = Gone
 		}
 		c.Metadata.Copies = append(c.Metadata.Copies, own)
 	}
@@ -42,7 +44,8 @@ func (c *Census) UseDisks(set DiskSet) {
 	c.Services = append(c.Services, server, voters)
 }
 
-// addDisk describes the datanodes of a disk as that disk, and returns the id of one of them.
+// addDisk gives the datanodes of a disk its name, its path and its condition, because the owner of one server knows
+// only disks. It returns the id of one of these datanodes.
 func (c *Census) addDisk(d MemberDisk) (id string) {
 	isOwn := func(s Server) bool { return s.ID == d.ID || slices.Contains(d.Datanodes, s.ID) }
 	if !slices.ContainsFunc(c.Servers, isOwn) { // its datanode has not started yet, or om has forgotten it
