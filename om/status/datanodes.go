@@ -10,7 +10,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// working returns the datanodes that get new blocks if they have room.
+// working returns the datanodes that get new blocks if they have space.
 func (f *Facts) working() (nodes []fleet.Status) {
 	for _, n := range f.Datanodes {
 		if f.shouldWork(n) && !f.Silent[n.ID] {
@@ -22,8 +22,14 @@ func (f *Facts) working() (nodes []fleet.Status) {
 
 // shouldWork reports whether a datanode is in service, and works according to its heartbeats.
 func (f *Facts) shouldWork(n fleet.Status) bool {
-	return n.Health == fleet.Healthy && !f.OutOf[n.ID] && !fleet.AllFailed(n.Disks)
+	return isUp(n) && !f.OutOf[n.ID]
 }
+
+// isUp reports whether a datanode sends heartbeats, and has a disk that works.
+func isUp(n fleet.Status) bool { return n.Health == fleet.Healthy && !fleet.AllFailed(n.Disks) }
+
+// isOutOfReach reports whether the copies on a datanode cannot be read now.
+func (f *Facts) isOutOfReach(n fleet.Status) bool { return !isUp(n) || f.Silent[n.ID] }
 
 // nameOf returns the host of a datanode, its id for commands, and its folders if it has reported them.
 func nameOf(n fleet.Status) string {

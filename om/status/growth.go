@@ -64,7 +64,8 @@ func (g *Growth) Samples(n int) []*ompb.SpaceSample {
 		return nil
 	}
 	var out []*ompb.SpaceSample
-	for _, s := range every((len(g.samples)+n-1)/n, g.samples) {
+	stride := (len(g.samples) + n - 1) / n // rounded up
+	for _, s := range every(stride, g.samples) {
 		out = append(out, &ompb.SpaceSample{TimeNs: s.at.UnixNano(), UsedBytes: s.used})
 	}
 	return out
@@ -75,6 +76,7 @@ func (g *Growth) Samples(n int) []*ompb.SpaceSample {
 func (g *Growth) Rate() float64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	// The first samples after a start lack the datanodes that had not reported yet.
 	from := slices.IndexFunc(g.samples, func(s sample) bool { return s.at.Sub(g.samples[0].at) >= growthWait })
 	if from < 0 {
 		return 0
@@ -97,7 +99,8 @@ func largestRise(samples []sample, within time.Duration) (bytes uint64, took tim
 				break
 			}
 			if to.used > from.used+bytes {
-				bytes, took = to.used-from.used, to.at.Sub(from.at)
+				bytes = to.used - from.used
+				took = to.at.Sub(from.at)
 			}
 		}
 	}

@@ -12,14 +12,15 @@ import (
 func jobProblems(f *Facts) (all []*ompb.Problem) {
 	for _, j := range f.Jobs {
 		r := j.Report
+		if r.Failed == 0 && !j.Late {
+			continue
+		}
 		item := j.Job + ": nothing is known to be complete"
 		if r.AgeNs != nil {
 			item = fmt.Sprintf("%s: complete up to %s ago", j.Job, time.Duration(r.GetAgeNs()).Round(time.Second))
 		}
 		if r.Failed > 0 {
 			item = fmt.Sprintf("%s; %d failed", item, r.Failed)
-		} else if !j.Late {
-			continue
 		}
 		if !j.Running {
 			item += "; no gateway works on it"

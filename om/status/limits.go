@@ -28,7 +28,8 @@ func Limits(datanodes []fleet.Status, gateways []*ompb.AnnounceGateway) (notes [
 		for _, g := range gateways {
 			switch {
 			case len(busy) > 0 || !slices.Contains(g.WaitsForDatanodes, n.ID):
-			case g.HasLocalDatanodes:
+				continue // the disk explains the wait, or the gateway does not wait for this datanode
+			case g.HasLocalDatanodes: // there is no link between them
 				names["processors"] = append(names["processors"], "the processors of the server")
 			default:
 				names["link"] = append(names["link"],
@@ -37,8 +38,10 @@ func Limits(datanodes []fleet.Status, gateways []*ompb.AnnounceGateway) (notes [
 		}
 	}
 	for _, g := range gateways {
+		isExplained := len(g.WaitsForDatanodes) > 0 || len(names["disk"]) > 0
 		switch {
-		case !g.WaitsForMemory || len(g.WaitsForDatanodes) > 0 || len(names["disk"]) > 0:
+		case !g.WaitsForMemory || isExplained:
+			continue
 		case g.WaitsForProcessors:
 			names["processors"] = append(names["processors"], "the processors of "+g.Title())
 		default:
@@ -66,7 +69,8 @@ func saturatedDisks(n fleet.Status) (names []string) {
 // firstFew lists up to three different names, and counts the others.
 func firstFew(names []string) string {
 	const shown = 3
-	if names = slices.Compact(slices.Sorted(slices.Values(names))); len(names) > shown {
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	if len(names) > shown {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
 	}
 	return strings.Join(names, " and ")

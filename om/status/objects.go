@@ -41,7 +41,10 @@ func missingPastVersions(f *Facts) *ompb.Problem {
 // namesLostData reports whether another problem already names what cannot be read. Lost history must not hide an
 // outage of datanodes.
 func (f *Facts) namesLostData() bool {
-	return len(f.Missing) > 0 || (len(f.MissingPast) > 0 && f.allWork())
+	if len(f.Missing) > 0 {
+		return true
+	}
+	return len(f.MissingPast) > 0 && f.allWork()
 }
 
 func unreadableContainers(f *Facts) *ompb.Problem {
@@ -82,7 +85,7 @@ func writable(f *Facts) *ompb.Problem {
 		}
 	}
 	hasAllCopies := usable >= f.Replicas
-	hasEnoughCopies := usable >= f.Least && full == 0
+	hasEnoughCopies := usable >= f.Least && full == 0 // only failed datanodes excuse fewer copies, full ones do not
 	lacksOnlySpace := usable+full >= f.Replicas
 	seemsWritable := hasAllCopies || hasEnoughCopies
 
@@ -126,6 +129,7 @@ func workingDisks(n fleet.Status) (disks []string) {
 	return disks
 }
 
+// shardsWithoutSpare reports the containers whose repair or conversion waits for a datanode with free space.
 func shardsWithoutSpare(f *Facts) *ompb.Problem {
 	n := f.Encoding.GetWithoutSpare() + f.Encoding.GetWaitingFor()[string(evaluation.ForDatanodes)]
 	if !f.Judged || n == 0 {
@@ -141,6 +145,7 @@ func shardsWithoutSpare(f *Facts) *ompb.Problem {
 	return found.Problem()
 }
 
+// exposedShards reports the containers that have too many copies or shards on one machine or in one rack.
 func exposedShards(f *Facts) *ompb.Problem {
 	n := f.Encoding.GetExposed()
 	if f.OfMachines && f.canSpread() {

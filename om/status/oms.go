@@ -44,7 +44,7 @@ func unreachableOMs(f *Facts) *ompb.Problem {
 			name += " on " + m.Host
 		}
 		switch {
-		case m.Foreign != "":
+		case m.Foreign != "": // foreignOMs reports it
 		case !m.Member:
 			down.Add(host, m.ID+" has not joined the others")
 		case m.Configured && !m.Reachable:
@@ -64,11 +64,13 @@ func foreignOMs(f *Facts) *ompb.Problem {
 	return problems.Found{Kind: problems.ForeignOMs, Items: found, Detail: f.majority()}.IfAny()
 }
 
+// forgottenOMs reports the members of the raft group that the settings do not name.
 func forgottenOMs(f *Facts) *ompb.Problem {
 	var unknown []string
 	for _, m := range f.OMs {
 		switch {
 		case m.Configured:
+			continue
 		case m.Reachable:
 			unknown = append(unknown, m.ID+" is running")
 		default:
@@ -78,6 +80,7 @@ func forgottenOMs(f *Facts) *ompb.Problem {
 	return problems.Found{Kind: problems.OMsNotConfigured, Items: unknown, Detail: f.majority()}.IfAny()
 }
 
+// metadataCopies reports if too few datanodes keep a current backup of the metadata.
 func metadataCopies(f *Facts) *ompb.Problem {
 	var lacking []string
 	alive := 0
@@ -104,7 +107,10 @@ func metadataCopies(f *Facts) *ompb.Problem {
 		}
 	}
 	want := min(alive, f.Backups)
-	have := min(alive-(len(lacking)-late), want) - late
+	// A datanode without space leaves its duty to another one. One with an old copy keeps the duty, and fails at it.
+	withoutSpace := len(lacking) - late
+	keepers := min(alive-withoutSpace, want)
+	have := keepers - late
 	if have >= want {
 		return nil
 	}
@@ -117,13 +123,16 @@ func metadataCopies(f *Facts) *ompb.Problem {
 	return found.IfAny()
 }
 
-// isTooSmallForBackups reports whether no deletion can make room for a backup on a datanode.
+// isTooSmallForBackups reports whether no deletion can free enough space for a backup on a datanode.
 func isTooSmallForBackups(n fleet.Status) bool {
+	if len(n.Disks) == 0 {
+		return false
+	}
 	mayFit := func(d *dnpb.Disk) bool {
 		isUnknown := d.Failed || d.Capacity == 0
 		return isUnknown || diskspace.FreeWhenEmpty(d.Capacity) >= ombackup.MinFree
 	}
-	return len(n.Disks) > 0 && !n.HasDisk(ombackup.MinFree) && !slices.ContainsFunc(n.Disks, mayFit)
+	return !n.HasDisk(ombackup.MinFree) && !slices.ContainsFunc(n.Disks, mayFit)
 }
 
 func differingOMs(f *Facts) *ompb.Problem {

@@ -14,7 +14,8 @@ func OutOfService(f *Facts) []*ompb.Note {
 	var decommissioned, inMaintenance []fleet.Status
 	for _, n := range f.Datanodes {
 		switch {
-		case n.Health != fleet.Healthy || f.Silent[n.ID] || fleet.AllFailed(n.Disks):
+		case f.isOutOfReach(n):
+			continue
 		case f.Left[n.ID] && !f.DisksNamed: // a server with several disks lists its removed disks itself
 			decommissioned = append(decommissioned, n)
 		case f.OutOf[n.ID] && !f.Leaving[n.ID]:

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/mini-ozone/mini-ozone/internal/problems"
-	"github.com/mini-ozone/mini-ozone/om/fleet"
 )
 
 // found begins the description of a problem of this store.
@@ -22,7 +21,7 @@ func (f *Facts) choose(forCluster, forDisks string) string {
 	return forCluster
 }
 
-// holder returns the operator's word for the place of one copy or shard.
+// holder returns the operator's word for what holds one copy or shard.
 func (f *Facts) holder() string { return f.choose("datanode", "disk") }
 
 // allWork reports whether no datanode is down, failed or out of service.
@@ -31,10 +30,7 @@ func (f *Facts) allWork() bool { return len(f.working()) == len(f.Datanodes) }
 // bringBack returns the first sentence of the advice for copies that are out of reach. It
 // returns "" if there is nothing to bring back.
 func (f *Facts) bringBack() string {
-	isOutOfReach := func(n fleet.Status) bool {
-		return n.Health != fleet.Healthy || f.Silent[n.ID] || fleet.AllFailed(n.Disks)
-	}
-	if !slices.ContainsFunc(f.Datanodes, isOutOfReach) {
+	if !slices.ContainsFunc(f.Datanodes, f.isOutOfReach) {
 		return ""
 	}
 	return f.choose(f.scaleUp()+"Start the datanodes that are down.", "Mount the missing disks.")

@@ -21,6 +21,7 @@ func restoring(f *Facts) *ompb.Problem {
 	}
 }
 
+// paused reports a restored store that has not been resumed, and so does no background work.
 func paused(f *Facts) *ompb.Problem {
 	r := f.Backup.GetRestore()
 	if !r.GetPaused() {

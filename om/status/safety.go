@@ -46,7 +46,7 @@ func laggingOMs(f *Facts) *ompb.Problem {
 	}
 	for _, cause := range []check{unreachableOMs, foreignOMs, forgottenOMs, differingOMs} {
 		if cause(f) != nil {
-			return nil
+			return nil // that problem explains the missing copy of the metadata
 		}
 	}
 	return f.found(problems.OMsBehind).Problem()

@@ -17,7 +17,8 @@ func lackingKeys(f *Facts) *ompb.Problem {
 	return problems.EncryptionKeysMissing.Of(f.LackingKeys...)
 }
 
-// differingRoots tells root passwords apart by the time at which each was new to the store.
+// differingRoots reports gateways with different root credentials. Gateways do not announce their passwords, so these
+// are told apart by the time at which each was new to the store.
 func differingRoots(f *Facts) *ompb.Problem {
 	type credentials struct {
 		name  string

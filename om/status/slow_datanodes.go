@@ -12,7 +12,7 @@ import (
 // isSlow reports whether a datanode works, but one of the gateways finds it far slower than the others.
 func isSlow(n fleet.Status, gateways []*ompb.AnnounceGateway) bool {
 	names := func(g *ompb.AnnounceGateway) bool { return slices.Contains(g.SlowDatanodes, n.ID) }
-	return n.Health == fleet.Healthy && !fleet.AllFailed(n.Disks) && slices.ContainsFunc(gateways, names)
+	return isUp(n) && slices.ContainsFunc(gateways, names)
 }
 
 // diskPaths lists the folders of a datanode.

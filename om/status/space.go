@@ -29,12 +29,14 @@ func (f *Facts) fullAt() int64 {
 		return 0
 	}
 	seconds := float64(f.Usable.OnDisks) / f.Growth
-	if seconds <= 0 || seconds >= 10*365*24*3600 {
+	const tenYears = 10 * 365 * 24 * time.Hour
+	if seconds <= 0 || seconds >= tenYears.Seconds() {
 		return 0
 	}
 	return f.Now.Add(time.Duration(seconds * float64(time.Second))).UnixNano()
 }
 
+// space warns if the store is nearly full, or will be full soon at its present growth.
 func space(f *Facts) *ompb.Problem {
 	full := f.fullAt()
 	isSoonFull := full != 0 && time.Duration(full-f.Now.UnixNano()) < soonFull
@@ -46,7 +48,7 @@ func space(f *Facts) *ompb.Problem {
 	if isSoonFull {
 		meaning += fmt.Sprintf(" At the present rate the store will be full %s.", f.relative(time.Unix(0, full)))
 	}
-	if f.Usable.Stranded > f.Usable.OnDisks {
+	if f.Usable.Stranded > f.Usable.OnDisks { // most of the free space is unusable, which needs an explanation
 		meaning += fmt.Sprintf(" Another %s of the disks are free, but cannot be used: each object needs space on "+
 			"several %s, and that space is on too few.", humanize.IBytes(f.Usable.Stranded),
 			f.choose("disks and machines", "disks"))
@@ -86,7 +88,8 @@ func (f *Facts) disksOutOfUse(kind problems.Kind, matches func(reason string) bo
 			continue
 		}
 		for _, d := range n.Disks {
-			if isOutOfUse := !d.Failed && d.Reason != ""; isOutOfUse && matches(d.Reason) {
+			isOutOfUse := !d.Failed && d.Reason != ""
+			if isOutOfUse && matches(d.Reason) {
 				found.Add(n.Node.GetHost(), fmt.Sprintf("%s on %s: %s", d.Path, n.Node.GetHost(), d.Reason))
 			}
 		}
@@ -94,6 +97,7 @@ func (f *Facts) disksOutOfUse(kind problems.Kind, matches func(reason string) bo
 	return found.IfAny()
 }
 
+// omDisk reports oms with a full disk. That is an error only if the leader is among them, because changes then fail.
 func omDisk(f *Facts) *ompb.Problem {
 	var full []string
 	for _, m := range f.OMs {

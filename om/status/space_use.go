@@ -45,10 +45,13 @@ func (s Space) largest(part func(*ompb.BucketSpace) uint64) []*ompb.BucketSpace 
 
 func everything(b *ompb.BucketSpace) uint64 { return b.Objects + b.History + b.Uploads }
 
-// use splits the space. The sum is measured. Datanodes do not know what a block belongs to, and copies share blocks, so
+// use splits the measured space into objects, history, uploads, metadata and dead bytes.
+//
+// Datanodes do not know what a block belongs to, and copies share blocks, so
 // the live bytes are divided in proportion to the sizes in the metadata. Blocks beyond these sizes are dead: they wait
 // for their deletion, or were never committed.
 func (s Space) use() *ompb.SpaceUse {
+	// Bytes on the disks for each byte in the metadata, such as 3 with three replicas.
 	factor := float64(s.Datanodes.Live) / float64(max(s.total(everything), s.Datanodes.Blocks, 1))
 	onDisks := func(part func(*ompb.BucketSpace) uint64) uint64 { return uint64(factor * float64(s.total(part))) }
 	use := &ompb.SpaceUse{
@@ -103,7 +106,7 @@ func (s Space) remedies(deletionsStopped, named bool) []remedy {
 // on the same disk.
 const adviceForOtherFiles = " Also check whether other programs fill the disks."
 
-// AdviceForWriters says what will make room in a full store. Any writer gets the text, so it has no names or sizes.
+// AdviceForWriters says what will free space in a full store. Any writer gets the text, so it has no names or sizes.
 func (s Space) AdviceForWriters(deletionsStopped bool) string {
 	if remedies := s.remedies(deletionsStopped, false); len(remedies) > 0 {
 		return remedies[0].part + " take space" + remedies[0].action + adviceForOtherFiles

@@ -108,7 +108,8 @@ func Assess(f *Facts) *ompb.ClusterStatus {
 	s.RoomWhenEmptyBytes = f.Usable.Capacity
 	s.FullNs = f.fullAt()
 	if f.Unused != nil { // everything else would be judged without the datanodes
-		s.Problems, s.Safety = []*ompb.Problem{unadoptedDatanodes(f)}, safety.Unknown()
+		s.Problems = []*ompb.Problem{unadoptedDatanodes(f)}
+		s.Safety = safety.Unknown()
 		return s
 	}
 	s.Work = f.work()
@@ -133,7 +134,8 @@ func Assess(f *Facts) *ompb.ClusterStatus {
 // check returns a problem, or nil.
 type check func(*Facts) *ompb.Problem
 
-// symptom leaves out a problem of servers if its cause, a lost disk, is named. Its advice is for clusters.
+// symptom turns a check off on one server with several disks. There, a failed datanode or om is only the symptom of a
+// lost disk, which the server reports itself. The advice of these checks is for clusters.
 func symptom(c check) check {
 	return func(f *Facts) *ompb.Problem {
 		if f.DisksNamed {

@@ -58,6 +58,7 @@ func (m *Meter) Measure(now time.Time, all []*ompb.Work) {
 	m.series = going
 }
 
+// add records a reading, at most one in readingEvery, and drops those that are not needed to cover rateWindow.
 func (s *series) add(r reading) {
 	if r.done > s.advanced.done {
 		s.advanced = r
