@@ -21,12 +21,13 @@ func Arrange(found ...*ompb.Problem) (arranged []*ompb.Problem) {
 	})
 	for _, p := range all {
 		p.Cause = ""
+		// Follow the chain of causes to its root.
 		for cause := directCause(p, all); cause != nil; cause = directCause(cause, all) {
 			p.Cause = cause.Kind
 		}
 	}
 	for _, p := range all { // the worst problem of each fault decides where the fault is listed
-		cause := cmp.Or(find(all, Kind(p.Cause)), p)
+		cause := cmp.Or(find(all, Kind(p.Cause)), p) // p itself, if nothing explains it
 		if !slices.Contains(arranged, cause) {
 			arranged = append(arranged, cause)
 			arranged = append(arranged, consequences(cause, all)...)
@@ -104,6 +105,7 @@ func merge(found []*ompb.Problem) (all []*ompb.Problem) {
 	return all
 }
 
+// addItems merges the affected things of two problems of one kind, and updates the number in the title.
 func addItems(to, from *ompb.Problem) {
 	for _, item := range from.Items {
 		if !slices.Contains(to.Items, item) {

@@ -235,7 +235,7 @@ var hardwareEntries = [...]Entry{{
 		"can take more space. If they do not fit, the status says what is missing.",
 	Advice: `Keep the disk until "ozone admin disk list" says that it was removed. If space is short, add a ` +
 		`disk, or delete objects and wait until they leave the undo window. "ozone admin disk add" with the ` +
-		"folder of the leaving disk takes the removal back.",
+		"folder of the leaving disk cancels the removal.",
 }, {
 	Kind:     DisksSlow,
 	Severity: Warning,

@@ -44,8 +44,8 @@ type episode struct {
 	changes int // lines after the first
 }
 
-// tell logs what has changed, and reports whether a problem is too young for a line. safety says which losses the store
-// survives now.
+// tell logs the problems that have begun, changed or ended. It reports whether a problem is still too young to be
+// logged, so that the caller looks again soon. safety says which losses the store survives now.
 func (s *story) tell(now time.Time, present []*ompb.Problem, safety string) (hasNews bool) {
 	for _, p := range present {
 		e := s.episodeOf(p, now)
@@ -98,9 +98,9 @@ func (s *story) episodeOf(p *ompb.Problem, now time.Time) *episode {
 
 // isChangeDue reports whether other things are affected than the log has said, as when a second disk fails.
 func (e *episode) isChangeDue(now time.Time) bool {
-	isRested := e.changes < promptChanges || now.Sub(e.toldAt) >= changeEvery
-	isOwnFault := e.latest.Cause == ""
-	if !isRested || !isOwnFault {
+	isThrottled := e.changes >= promptChanges && now.Sub(e.toldAt) < changeEvery
+	isConsequence := e.latest.Cause != "" // only the changes of its cause are logged
+	if isThrottled || isConsequence {
 		return false
 	}
 	return !slices.EqualFunc(e.told.Items, e.latest.Items, func(a, b string) bool { return subject(a) == subject(b) })
@@ -112,7 +112,8 @@ func subject(item string) string {
 	return word
 }
 
-// describe begins a line about a present problem. Only a cause has advice.
+// describe begins a log entry about a present problem, and notes the problem as logged. A problem that follows from
+// another one names that cause instead of giving advice.
 func (s *story) describe(e *episode, now time.Time, safety string) *zerolog.Event {
 	p := e.latest
 	e.told = p

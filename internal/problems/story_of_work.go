@@ -17,11 +17,11 @@ type workEpisode struct {
 	isTold bool
 }
 
-// tellWork is like tell, for work.
+// tellWork logs the long work that has begun or ended. It reports whether some work is still too young to be logged.
 func (s *story) tellWork(now time.Time, present []*ompb.Work, safety string) (hasNews bool) {
 	for _, w := range present {
 		switch e := s.workEpisodeOf(w, now); {
-		case e.isTold:
+		case e.isTold: // its beginning is in the log already
 		case now.Sub(e.began) < beginsAfter:
 			hasNews = true
 		default:

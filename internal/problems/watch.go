@@ -55,6 +55,7 @@ func (w *Watch) Observe(status *ompb.ClusterStatus) (hasNews bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := slices.Clone(status.Problems)
+	// A status without a leader, for example, cannot list the other problems. They have not ended, so they are kept.
 	isPartial := slices.ContainsFunc(now, hidesOthers)
 	for _, earlier := range w.present {
 		mayGoOn := isPartial && !hidesOthers(earlier)
