@@ -14,13 +14,13 @@ const (
 	Full
 	// Reserve is where the datanode's reserve begins. A datanode reports only the free space before this level.
 	Reserve
-	// UrgentFull ends the writes that cannot wait or be taken back.
+	// UrgentFull ends the writes that cannot wait or be reverted.
 	UrgentFull
 	// CompactionFull ends all writes of a datanode. The rest of the disk is for om, which may share the disk.
 	CompactionFull
 	// MetadataFull is where om's reserve begins.
 	MetadataFull
-	// LockReleaseFull keeps a part of om's reserve for the undo that follows the release of a thief's locks.
+	// LockReleaseFull keeps a part of om's reserve for the undo that follows the release of an attacker's locks.
 	LockReleaseFull
 	// Critical keeps the rest of om's reserve for its log, and for requests that free space.
 	Critical
@@ -109,11 +109,14 @@ type Disk struct {
 
 // FreeAt returns how many bytes of the disk are free at a level.
 func (d Disk) FreeAt(level Level) uint64 {
+	// A small disk cannot spare the configured reserves, so each is capped at a share of the disk. The datanode's share
+	// is the larger one, so that data stop before metadata on a disk that has both.
 	datanode := min(d.DatanodeReserve, d.Capacity/12)
 	metadata := min(d.MetadataReserve, d.Capacity/20)
-	urgent := datanode - datanode/4
+	urgent := datanode - datanode/4 // urgent work may use a quarter of the datanode's reserve
 	switch level {
 	case BackfillFull:
+		// Background work leaves 15% of the disk to uploads and the undo window.
 		// On a disk that other programs have filled, as much space as the store uses there is enough.
 		return d.FreeAt(Full) + min(d.Capacity/100*15, d.Used)
 	case Full:
@@ -129,9 +132,9 @@ func (d Disk) FreeAt(level Level) uint64 {
 	case MetadataFull:
 		return metadata
 	case LockReleaseFull:
-		return metadata - metadata/4
+		return metadata - metadata/4 // the next quarter is for the undo that follows the release
 	case Critical:
-		return metadata / 2
+		return metadata / 2 // the last half is for om's log, and for requests that free space
 	}
 	return 0
 }
