@@ -34,15 +34,18 @@ metadata server becomes leader.
 
   ozone admin containerbalancer start --threshold 5`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if math.IsNaN(threshold) || threshold < 0 || threshold >= 100 {
+			isOutOfRange := threshold < 0 || threshold >= 100
+			if isOutOfRange || math.IsNaN(threshold) {
 				return cli.Usagef("--threshold must be between 0 and 100, not %g", threshold)
 			}
+			fraction := threshold / 100
+			maxBytes := gigabytes * humanize.GiByte
 			return s.WithCluster(cmd.Context(), "", func(ctx context.Context, c cli.Cluster) error {
 				if dryRun {
-					b := &ompb.Balancer{Threshold: threshold / 100, MaxBytes: gigabytes << 30}
+					b := &ompb.Balancer{Threshold: fraction, MaxBytes: maxBytes}
 					return printPlan(ctx, c, &ompb.Plan{Balancer: b}, s.Out)
 				}
-				err := c.StartBalancer(ctx, threshold/100, gigabytes<<30)
+				err := c.StartBalancer(ctx, fraction, maxBytes)
 				return s.Done(err, "Container Balancer started successfully.\n")
 			})
 		},

@@ -69,7 +69,7 @@ func printCheck(out io.Writer, r checkJSON) error {
 			fmt.Fprintf(&b, "    %s\n", object)
 		}
 		if f.MoreObjects {
-			b.WriteString("    and more objects than a report has room for\n")
+			b.WriteString("    and more objects than a report can list\n")
 		}
 	}
 	if r.OmittedFindings > 0 {

@@ -64,15 +64,17 @@ func newContainerListCommand(s *cli.Session) *cobra.Command {
 	return cmd
 }
 
+// wants reports whether a container matches --state, --type and --replication.
 func (o *containerListOptions) wants(c *ompb.ContainerInfo) bool {
 	_, encoded := client.ParseScheme(schemeOf(c))
 	switch {
 	case o.state != "" && !strings.EqualFold(o.state, c.State.String()):
 		return false
-	case o.config.Scheme == client.SchemeAuto:
+	case o.config.Scheme == client.SchemeAuto: // --type EC, with any scheme
 		return encoded
 	case o.config.Scheme == client.SchemeNone:
-		return !encoded && (o.config.Replication == "" || o.config.Replication == c.Replication)
+		hasWantedCopies := o.config.Replication == "" || o.config.Replication == c.Replication
+		return !encoded && hasWantedCopies
 	}
 	return o.config.Scheme == "" || o.config.Scheme == schemeOf(c)
 }
@@ -151,7 +153,7 @@ func containerJSONOf(c *ompb.ContainerInfo) containerJSON {
 		j := replicaJSON{State: replicaState(r), Datanode: r.Node, Member: r.Member, UsedBytes: r.UsedBytes,
 			Blocks: r.Blocks, Health: r.NodeHealth, OpState: opStateOf(r)}
 		if r.Shard != nil {
-			j.Index = *r.Shard + 1
+			j.Index = *r.Shard + 1 // Ozone counts from 1
 		}
 		replicas = append(replicas, j)
 	}

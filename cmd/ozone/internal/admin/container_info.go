@@ -82,13 +82,13 @@ func nodesByID(ctx context.Context, c cli.Cluster) (map[string]client.NodeInfo, 
 // containerText returns Ozone's format without pipelines and sequence ids, which do not
 // exist here.
 func containerText(c *ompb.ContainerInfo, known map[string]client.NodeInfo) string {
-	var places []string
+	var datanodes []string
 	for _, id := range c.Nodes {
 		n, ok := known[id]
 		if !ok {
 			n = client.NodeInfo{Host: "unknown", Health: "UNKNOWN"}
 		}
-		places = append(places, fmt.Sprintf("%s/%s (%s)", id, n.Host, n.Health))
+		datanodes = append(datanodes, fmt.Sprintf("%s/%s (%s)", id, n.Host, n.Health))
 	}
 	var replicas []string
 	for _, r := range c.Replicas {
@@ -104,7 +104,7 @@ Datanodes: [%s]
 Replicas: [%s]
 
 `, c.Id, c.State, cmp.Or(c.Health, "not judged while it is open"), replicationText(c), c.UsedBytes, c.Blocks,
-		strings.Join(places, ",\n"), strings.Join(replicas, ",\n"))
+		strings.Join(datanodes, ",\n"), strings.Join(replicas, ",\n"))
 }
 
 // replicationText says how a container is stored, and how it is going to be.

@@ -70,6 +70,7 @@ func runContainerReport(ctx context.Context, asJSON, all bool, c cli.Cluster, ou
 	if err != nil {
 		return err
 	}
+	// om lists the parts of unfinished uploads among the past versions, but the report has a section for each.
 	parts := slices.DeleteFunc(slices.Clone(past), func(o missingObject) bool { return o.Part == 0 })
 	past = slices.DeleteFunc(past, func(o missingObject) bool { return o.Part != 0 })
 	if asJSON {

@@ -75,11 +75,17 @@ func (o *datanodeListOptions) addFlags(f *pflag.FlagSet) {
 }
 
 func (o datanodeListOptions) wants(n client.NodeInfo) bool {
-	return (o.state == "" || strings.EqualFold(o.state, n.Health)) &&
-		(o.opState == "" || strings.EqualFold(o.opState, n.OpState)) &&
-		(o.id == "" || o.id == n.ID) &&
-		(o.ip == "" || o.ip == hostOf(n.Address)) &&
-		(o.host == "" || o.host == n.Host)
+	switch {
+	case o.state != "" && !strings.EqualFold(o.state, n.Health):
+		return false
+	case o.opState != "" && !strings.EqualFold(o.opState, n.OpState):
+		return false
+	case o.id != "" && o.id != n.ID:
+		return false
+	case o.ip != "" && o.ip != hostOf(n.Address):
+		return false
+	}
+	return o.host == "" || o.host == n.Host
 }
 
 // list returns the datanodes that the flags select.

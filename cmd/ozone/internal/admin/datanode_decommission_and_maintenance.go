@@ -86,13 +86,15 @@ func nodeCommand(s *cli.Session, o *nodeChange, name, short, long string) *cobra
 	}
 }
 
+// runNodeChange gives the named datanodes a new operational state, or with --dry-run prints what om would then do.
 func runNodeChange(ctx context.Context, o nodeChange, names []string, now time.Time, c cli.Cluster,
 	out io.Writer) error {
 	all, err := c.ListNodes(ctx)
 	if err != nil {
 		return err
 	}
-	chosen, err := findNodes(all, names, true)
+	const wholeHosts = true
+	chosen, err := findNodes(all, names, wholeHosts)
 	if err != nil {
 		return err
 	}
@@ -134,7 +136,8 @@ func withoutRetired(chosen []client.NodeInfo) (rest []client.NodeInfo, _ error) 
 		if n.OpState != opDecommissioned {
 			rest = append(rest, n)
 		}
-		if n.OpState == opDecommissioning || (rest == nil && i == len(chosen)-1) {
+		noneRemains := i == len(chosen)-1 && len(rest) == 0
+		if n.OpState == opDecommissioning || noneRemains {
 			return nil, ozerr.New(ozerr.InvalidArgument, "a maintenance would cancel the decommissioning of %s (%s): "+
 				`name only other datanodes, or run "ozone admin datanode recommission" first`, n.Host, n.ID)
 		}
@@ -142,20 +145,22 @@ func withoutRetired(chosen []client.NodeInfo) (rest []client.NodeInfo, _ error) 
 	return rest, nil
 }
 
-// findNodes finds datanodes by id, host or address. With wholeHosts, one of several hosts stands for all its datanodes.
+// findNodes finds datanodes by id, host or address. With wholeHosts, a host stands for all its datanodes, unless those
+// are all datanodes of the store.
 func findNodes(all []client.NodeInfo, names []string, wholeHosts bool) ([]client.NodeInfo, error) {
 	var out []client.NodeInfo
 	for _, name := range names {
 		var match []client.NodeInfo
 		for _, n := range all {
-			if name == n.ID || name == n.Host || name == n.Address || name == hostOf(n.Address) {
+			if slices.Contains([]string{n.ID, n.Host, n.Address, hostOf(n.Address)}, name) {
 				match = append(match, n)
 			}
 		}
+		mayBeSeveral := wholeHosts && len(match) < len(all)
 		switch {
 		case len(match) == 0:
 			return nil, ozerr.New(ozerr.InvalidArgument, "there is no datanode %s", name)
-		case len(match) == 1 || (wholeHosts && len(match) < len(all)):
+		case len(match) == 1 || mayBeSeveral:
 			out = append(out, match...)
 		default:
 			return nil, ozerr.New(ozerr.InvalidArgument,
@@ -169,7 +174,8 @@ func findNodes(all []client.NodeInfo, names []string, wholeHosts bool) ([]client
 func remaining(all, chosen []client.NodeInfo) (remain int) {
 	for _, n := range all {
 		leaves := slices.ContainsFunc(chosen, func(x client.NodeInfo) bool { return x.ID == n.ID })
-		if !leaves && n.OpState == opInService && n.Health != "DEAD" {
+		serves := n.OpState == opInService && n.Health != "DEAD"
+		if serves && !leaves {
 			remain++
 		}
 	}
@@ -186,7 +192,7 @@ func enoughRemain(ctx context.Context, all, chosen []client.NodeInfo, c cli.Clus
 			return nil
 		}
 		need = 3
-		return cli.ErrEnough
+		return cli.ErrEnough // no container has more replicas, so the search can end
 	})
 	if err != nil {
 		return err
@@ -210,7 +216,8 @@ server does so by itself after mini.om.datanode.forget.after.
 			if err != nil {
 				return err
 			}
-			chosen, err := findNodes(all, args, false)
+			const wholeHosts = false
+			chosen, err := findNodes(all, args, wholeHosts)
 			if err != nil {
 				return err
 			}

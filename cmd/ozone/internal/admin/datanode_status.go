@@ -70,6 +70,7 @@ func runDecommissionStatus(ctx context.Context, c cli.Cluster, out io.Writer) er
 
 // printWaits prints why containers still need a datanode, with up to five ids per reason.
 func printWaits(out io.Writer, left []*ompb.ContainerInfo, inService int) {
+	const maxIDs = 5
 	kinds := map[string][]uint64{}
 	for _, c := range left {
 		kind := waitsFor(c, inService)
@@ -78,18 +79,20 @@ func printWaits(out io.Writer, left []*ompb.ContainerInfo, inService int) {
 	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
 		ids := kinds[kind]
 		more := ""
-		if len(ids) > 5 {
-			ids = ids[:5]
+		if len(ids) > maxIDs {
+			ids = ids[:maxIDs]
 			more = ", ..."
 		}
 		fmt.Fprintf(out, "  %d %s: %s%s\n", len(kinds[kind]), kind, joinIDs(ids), more)
 	}
 }
 
+// waitsFor says why a container still needs a decommissioning datanode. inService is the number of other datanodes.
 func waitsFor(c *ompb.ContainerInfo, inService int) string {
 	present, _ := client.ParseScheme(schemeOf(c))
 	wanted, _ := client.ParseScheme(cmp.Or(c.WantedScheme, schemeOf(c)))
-	least := wanted // either scheme would free the datanode
+	// The container can leave the datanode in either scheme, so the one with fewer shards counts.
+	least := wanted
 	if present.Shards() < wanted.Shards() {
 		least = present
 	}

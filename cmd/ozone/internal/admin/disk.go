@@ -119,7 +119,7 @@ func printDisks(out io.Writer, status client.ClusterStatus) error {
 		space := "-\t-\t-"
 		journal := "-"
 		state := d.State + ": " + d.Reason
-		if d.Reason == "" {
+		if hasNoFault := d.Reason == ""; hasNoFault {
 			space = humanize.IBytes(d.CapacityBytes) + "\t" + humanize.IBytes(d.UsedBytes) + "\t" +
 				humanize.IBytes(d.FreeBytes)
 			state = d.State
@@ -129,7 +129,7 @@ func printDisks(out io.Writer, status client.ClusterStatus) error {
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", d.Path, cmp.Or(d.ID, "-"), space, journal, state)
 	}
-	fmt.Fprintf(w, "\nThere is room for %s of objects.\n", humanize.IBytes(status.RoomBytes))
+	fmt.Fprintf(w, "\nThere is space for %s of objects.\n", humanize.IBytes(status.RoomBytes))
 	return w.Flush()
 }
 
@@ -147,8 +147,9 @@ func newDiskChangeCommand(s *cli.Session, use, short, long string,
 				return err
 			}
 			for i, arg := range args {
-				if !slices.ContainsFunc(status.Disks, func(d client.StoreDisk) bool { return d.ID == arg }) {
-					args[i] = absolute(arg)
+				isID := slices.ContainsFunc(status.Disks, func(d client.StoreDisk) bool { return d.ID == arg })
+				if !isID {
+					args[i] = absolute(arg) // the server has another working directory
 				}
 			}
 			add, remove := change(args)
@@ -200,7 +201,8 @@ func awaitDatanode(ctx context.Context, c cli.Cluster, folder string) {
 // smallDiskWarning returns a warning if a new disk has lowered the usable space of the empty store, as a small third
 // disk of a mirror does. A difference within the error of that estimate gets none.
 func smallDiskWarning(folder string, before, after uint64) string {
-	if after >= before-before/10 {
+	tolerance := before / 10
+	if after >= before-tolerance {
 		return ""
 	}
 	return fmt.Sprintf("Warning: this disk lowers the usable space from %s to %s in all, because each object now\n"+
@@ -213,7 +215,7 @@ func unfinishedWork(status client.ClusterStatus, removed bool) string {
 	isEmptied := func(d client.StoreDisk) bool { return d.State == client.DiskLeaving && d.ID != "" }
 	if slices.ContainsFunc(status.Disks, isEmptied) {
 		return "Keep a leaving disk until \"ozone admin disk list\" says that it was removed.\n" +
-			"That needs room on the other disks: see \"ozone admin status\".\n\n"
+			"That needs space on the other disks: see \"ozone admin status\".\n\n"
 	} else if removed {
 		return "The data of a lost disk are rebuilt in the background. Keep the old disk, and take no other disk " +
 			"away,\nuntil \"ozone admin status --check\" succeeds.\n\n"

@@ -35,7 +35,7 @@ func printPlan(ctx context.Context, c cli.Cluster, a *ompb.Plan, out io.Writer) 
 	}
 	for _, n := range nodes {
 		names[n.ID] = n.Host
-		if hosts[n.Host] > 1 {
+		if hosts[n.Host] > 1 { // only the port tells the datanodes of one host apart
 			names[n.ID] = n.Address
 		}
 	}

@@ -35,6 +35,7 @@ func newLocksListCommand(s *cli.Session) *cobra.Command {
 
   ozone admin locks list`,
 		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {
+			// Without a user or an access key, a release only counts.
 			versions, err := releaseEverywhere(ctx, s.Out, c, client.ReleaseOptions{})
 			if err != nil || versions > 0 {
 				return err
@@ -51,14 +52,15 @@ func newLocksReleaseCommand(s *cli.Session) *cobra.Command {
 	var since, until string
 	cmd := &cobra.Command{
 		Use:   "release <access-key>",
-		Short: "Take back what an access key has locked during the last day",
-		Long: `Take back what an access key and its sessions have done to retentions and legal holds during the
+		Short: "Release what an access key has locked during the last day",
+		Long: `Revert what an access key and its sessions have done to retentions and legal holds during the
 last day, in all buckets and their histories, and also in COMPLIANCE mode.
 Older locks and those of other keys stay. Nothing is deleted. Disable the key first.
 
   ozone admin locks release app --dry-run
   ozone admin locks release --user alice --since 10:05`,
 		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, args []string) error {
+			// Without --yes, the first pass only counts. A second pass releases, after the confirmation.
 			o := client.ReleaseOptions{AccessKey: args[0], DryRun: dryRun || !yes}
 			if args[0] == "" {
 				return cli.Usagef("the name must not be empty")
@@ -106,7 +108,10 @@ func setPeriod(o *client.ReleaseOptions, since, until string) (err error) {
 		return err
 	}
 	end, ok := sh.ParseTime(until, time.Now())
-	if !ok || !end.After(o.Since) || end.Unix() <= 0 || end.After(time.Now().AddDate(0, 0, 1)) {
+	isValid := ok && end.Unix() > 0
+	tomorrow := time.Now().AddDate(0, 0, 1)
+	isInRange := end.After(o.Since) && !end.After(tomorrow)
+	if !isValid || !isInRange {
 		return cli.Usagef(`--until needs a time between --since and now, such as 10:05 or "3h ago"`)
 	}
 	o.Until = end
@@ -139,15 +144,17 @@ func releaseEverywhere(ctx context.Context, out io.Writer, c cli.Cluster,
 		}
 		if done.DefaultRemains {
 			fmt.Fprintf(out, "%s: this key's change of the default retention still applies to new versions; "+
-				"take it back with \"ozone undo --settings\", and release again\n", ref.Bucket)
+				"revert it with \"ozone undo --settings\", and release again\n", ref.Bucket)
 		}
 	}
 	return versions, err
 }
 
-// presentAndDeletedBuckets returns the buckets of S3, because no access key reaches the others, and the deleted ones.
+// presentAndDeletedBuckets returns the buckets that have a name in S3, and the deleted buckets. It leaves out the other
+// buckets, because no access key reaches them.
 func presentAndDeletedBuckets(ctx context.Context, c cli.Cluster) (found []client.Bucket, err error) {
-	for o, more := (client.ListBucketsOptions{Limit: cli.ListPage}), true; more; {
+	o := client.ListBucketsOptions{Limit: cli.ListPage}
+	for more := true; more; {
 		var page []client.Bucket
 		if page, more, err = c.ListBuckets(ctx, o); err != nil {
 			return nil, err

@@ -73,9 +73,11 @@ func newOKToStopCommand(s *cli.Session) *cobra.Command {
 
 // awaitOKToStop asks until the answer is yes, also while no om leads. It prints the reasons when they change.
 func awaitOKToStop(ctx context.Context, c cli.Cluster, names []string, progress io.Writer) (client.StopAnswer, error) {
-	for shown := []string(nil); ; {
+	var shown []string
+	for {
 		answer, err := c.OKToStop(ctx, names...)
-		if errors.Is(err, ozerr.Unavailable) || errors.Is(err, ozerr.NotLeader) || errors.Is(err, ozerr.Timeout) {
+		noAnswer := errors.Is(err, ozerr.Unavailable) || errors.Is(err, ozerr.Timeout)
+		if noAnswer || errors.Is(err, ozerr.NotLeader) {
 			answer.Reasons = []string{err.Error()}
 		} else if err != nil || answer.OK {
 			return answer, err

@@ -127,12 +127,15 @@ func runOMDecommission(ctx context.Context, s *cli.Session, node, host string, c
 		return err
 	}
 	i := slices.IndexFunc(list.Roles, func(r client.Role) bool { return r.ID == node })
-	switch {
-	case i < 0:
+	if i < 0 {
 		return ozerr.New(ozerr.InvalidArgument, "there is no metadata server %s in the group", node)
-	case host != "" && list.Roles[i].Address != "" && hostOf(list.Roles[i].Address) != host:
-		return ozerr.New(ozerr.InvalidArgument, "%s is on host %s, not %s", node, hostOf(list.Roles[i].Address), host)
-	case list.Roles[i].Role == "LEADER":
+	}
+	om := list.Roles[i]
+	canCheckHost := host != "" && om.Address != ""
+	if canCheckHost && hostOf(om.Address) != host {
+		return ozerr.New(ozerr.InvalidArgument, "%s is on host %s, not %s", node, hostOf(om.Address), host)
+	}
+	if om.Role == "LEADER" {
 		if err := c.TransferLeadership(ctx, ""); err != nil {
 			return err
 		}

@@ -47,16 +47,19 @@ on, they no longer obey metadata servers with the metadata from before the recov
 // startWait is how long "om adopt" waits for an om to lead, because the command usually follows the start of a server.
 const startWait = 30 * time.Second
 
-// adoptOnceStarted looks for the oms anew in each attempt, because a local server announces them during its start.
+// adoptOnceStarted sends the request to adopt, and repeats it while no om leads. Each attempt looks for the oms anew,
+// because a local server announces them during its start.
 func adoptOnceStarted(ctx context.Context, s *cli.Session, op *ompb.AdoptDatanodes) (*ompb.Adoption, error) {
-	for began := time.Now(); ; {
+	began := time.Now()
+	for {
 		oms, err := everyOM(s)
 		if err != nil {
 			return nil, err
 		}
 		result, err := oms.AdoptDatanodes(ctx, op)
 		err = errors.Join(err, oms.Close())
-		if !errors.Is(err, ozerr.NotLeader) || time.Since(began) > startWait || !ticks.Sleep(ctx, time.Second) {
+		mayBeStarting := errors.Is(err, ozerr.NotLeader) && time.Since(began) <= startWait
+		if !mayBeStarting || !ticks.Sleep(ctx, time.Second) {
 			return result, err
 		}
 	}

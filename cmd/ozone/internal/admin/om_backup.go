@@ -46,21 +46,22 @@ func everyOM(s *cli.Session) (*omclient.Client, error) {
 	return omclient.New(addresses, omclient.Options{RPC: rpc.ClientOptions{Key: key}})
 }
 
+// backupOM copies the metadata into dir, from the first om that can deliver it.
 func backupOM(ctx context.Context, s *cli.Session, oms *omclient.Client, dir string) error {
 	if _, err := ombackup.List(dir); errors.Is(err, dataformat.ErrOlder) { // a restore could not use the folder
 		return ozerr.Wrap(ozerr.InvalidArgument, err, "back up the metadata")
 	}
-	from, atLeast, led := ombackup.Sources(ctx, oms.OMs())
-	if len(from) == 0 {
+	sources, minIndex, hasLeader := ombackup.Sources(ctx, oms.OMs())
+	if len(sources) == 0 {
 		return ozerr.New(ozerr.Unavailable,
 			"no metadata server answers: is one running, and is its address configured? (--om host:port names one)")
 	}
-	if !led {
+	if !hasLeader {
 		fmt.Fprintln(s.Err, "Warning: no metadata server leads at the moment. The backup may lack the newest changes.")
 	}
 	var last error
-	for _, om := range from {
-		path, h, err := ombackup.Fetch(ctx, om, &ompb.GetBackup{AtLeast: atLeast}, dir, nil)
+	for _, om := range sources {
+		path, h, err := ombackup.Fetch(ctx, om, &ompb.GetBackup{AtLeast: minIndex}, dir, nil)
 		if err == nil {
 			return describeBackup(s, path, h)
 		}
@@ -77,7 +78,7 @@ func describeBackup(s *cli.Session, path string, h ombackup.Header) error {
 	fmt.Fprintf(s.Out, "%s\n%s of cluster %s, from %s at entry %d, verified.\n",
 		path, humanize.IBytes(uint64(info.Size())), h.Cluster, h.OM, h.Index)
 	if h.Secure {
-		fmt.Fprintln(s.Out, "Keep copies of secret.key and admin.key in another place. "+
+		fmt.Fprintln(s.Out, "Keep copies of secret.key and admin.key elsewhere. "+
 			"They are not in the backup, and S3 secrets cannot be read without secret.key.")
 	}
 	return nil

@@ -46,9 +46,13 @@ const nextSteps = `Next:
 // errNotConfirmed is the error of a command that was not confirmed.
 var errNotConfirmed = ozerr.New(ozerr.Canceled, "not confirmed, nothing was changed")
 
+// recoverOM makes the stopped om in dir the only raft member of its group. Unless yes is set, it asks first.
 func recoverOM(ctx context.Context, s *cli.Session, dir string, yes bool) error {
 	var at raftnode.Position
-	err := cli.AsOwner(dir, func() (err error) { at, err = raftnode.Inspect(dir); return err })
+	err := cli.AsOwner(dir, func() (err error) {
+		at, err = raftnode.Inspect(dir)
+		return err
+	})
 	if err != nil {
 		return ozerr.Wrap(ozerr.InvalidArgument, err, "recover")
 	}
@@ -77,18 +81,18 @@ are lost, although they were acknowledged. Never start the other servers with th
 }
 
 // refuseWithLeader returns an error if several oms are configured and have a leader. Then there is nothing to
-// recover, and a recovery would create a second group. The leader of another cluster than the given one, if that is
-// known, does not count: oms that have lost their disks form a new one.
+// recover, and a recovery would create a second group. cluster is the id of the cluster, or "" if that is unknown.
 func refuseWithLeader(ctx context.Context, s *cli.Session, cluster string) error {
 	oms, err := everyOM(s)
 	if err != nil {
 		return err
 	}
 	if cluster != "" {
+		// Only a leader of this cluster counts. Oms that have lost their disks form a new cluster with its own leader.
 		oms.Join(cluster)
 	}
-	_, _, led := ombackup.Sources(ctx, oms.OMs())
-	if led && len(oms.OMs()) > 1 {
+	_, _, hasLeader := ombackup.Sources(ctx, oms.OMs())
+	if hasLeader && len(oms.OMs()) > 1 {
 		err = ozerr.New(ozerr.InvalidRequest, "the metadata servers have a leader, so nothing is lost: "+
 			"start this metadata server, with an empty directory if it cannot use this one")
 	}

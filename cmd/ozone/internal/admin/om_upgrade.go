@@ -57,7 +57,7 @@ func awaitUpgrade[S ombackup.Source](ctx context.Context, oms []S) error {
 			resp, err := om.Submit(asking, ompb.New(&ompb.GetGroup{}))
 			cancel()
 			switch {
-			case err != nil:
+			case err != nil: // an om that is down counts as neither
 			case resp.GetGroup().GetFeatureLevel() < ompb.FeatureLevel:
 				older++
 			default:

@@ -44,7 +44,7 @@ puts the earlier value back. Nothing is reverted or deleted. The command fails w
 		}),
 	}
 	f := cmd.Flags()
-	f.StringVar(&since, "since", "", "a `time` before the theft (required)")
+	f.StringVar(&since, "since", "", "a `time` before the compromise (required)")
 	f.BoolVar(&dryRun, "dry-run", false, "only list, and disable nothing")
 	f.BoolVar(&lockedOut, "locked-out", false, "confirm that the thief is locked out of this web identity or role")
 	f.BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
@@ -54,8 +54,10 @@ puts the earlier value back. Nothing is reverted or deleted. The command fails w
 // parseSince returns the value of --since, or a usage error unless that is a time in the past.
 func parseSince(text string) (time.Time, error) {
 	since, ok := sh.ParseTime(text, time.Now())
-	if !ok || since.After(time.Now()) || since.Unix() <= 0 {
-		return since, cli.Usagef(`--since needs a time before the theft, such as 10:05, "yesterday 22:00" or "3h ago"`)
+	isValid := ok && since.Unix() > 0
+	if !isValid || since.After(time.Now()) {
+		return since, cli.Usagef(`--since needs a time before the compromise, ` +
+			`such as 10:05, "yesterday 22:00" or "3h ago"`)
 	}
 	return since, nil
 }
@@ -75,13 +77,15 @@ type revocation struct {
 	refused []string // what om has refused to disable
 }
 
+// run disables the thief's credentials, and prints the changes that remain. It fails while some are to be reverted.
 func (r *revocation) run(ctx context.Context, dryRun, yes bool) error {
 	if err := r.makePlan(ctx, time.Now()); err != nil {
 		return err
 	}
 	var failed error
 	if !dryRun {
-		if len(r.plan.Steps) > 0 && !yes && !cli.AskYes(r.s) {
+		needsConsent := len(r.plan.Steps) > 0 && !yes
+		if needsConsent && !cli.AskYes(r.s) {
 			return ozerr.New(ozerr.Canceled, "nothing was changed: answer 'yes', or use -y")
 		}
 		failed = r.disable(ctx)
@@ -90,24 +94,27 @@ func (r *revocation) run(ctx context.Context, dryRun, yes bool) error {
 		fmt.Fprintf(r.s.Out, "Disabled: %s.\n", cli.OneLine(strings.Join(r.plan.Disabled, ", ")))
 	}
 	if at, ok := r.plan.RootLockedOut(); ok {
-		fmt.Fprintf(r.s.Out, "The root password of %s is trusted. If the theft was later, change the password again.\n",
-			at.Format(time.DateTime))
+		fmt.Fprintf(r.s.Out, "The root password of %s is trusted. "+
+			"If the compromise was later, change the password again.\n", at.Format(time.DateTime))
 	}
 	found, err := r.list(ctx)
 	printFindings(r.s.Out, found)
-	switch err = errors.Join(failed, r.checkRefused(), err, r.checkHistory()); {
-	case dryRun || err != nil:
-		return r.s.Done(err, "Nothing was changed.\n")
-	case len(closable(found)) > 0:
+	err = errors.Join(failed, r.checkRefused(), err, r.checkHistory())
+	switch {
+	case err != nil:
+		return err
+	case dryRun:
+		return r.s.Printf("Nothing was changed.\n")
+	case len(onlyToRevert(found)) > 0:
 		return ozerr.New(ozerr.InvalidRequest, "the revocation is not finished: "+
 			"run the commands above, except for changes that you want to keep, and then repeat this command")
 	case len(found) > 0:
-		return r.s.Done(nil, "The changes above may still give access. Check them.\n")
+		return r.s.Printf("The changes above may still give access. Check them.\n")
 	}
-	return r.s.Done(nil, "Found no policy, ACL or setting that differs from before the key wrote it.\n")
+	return r.s.Printf("Found no policy, ACL or setting that differs from before the key wrote it.\n")
 }
 
-// makePlan also prints the new steps.
+// makePlan replaces r.plan with a plan for the present state of IAM, and prints the steps that are new.
 func (r *revocation) makePlan(ctx context.Context, began time.Time) error {
 	plan, err := compromise.NewPlan(ctx, r.c.Client, r.name, r.since, began)
 	if err != nil {
@@ -140,8 +147,12 @@ func (r *revocation) disable(ctx context.Context) error {
 		if changedNothing && hasWaited {
 			return nil
 		}
-		// The dates of sessions are whole seconds.
-		hasWaited = changedNothing && ticks.Sleep(ctx, compromise.GatewayLag+time.Second)
+		hasWaited = false
+		if changedNothing {
+			// The thief can act until the gateways have read the changes, so one more pass follows after that time.
+			// The extra second is needed because the dates of sessions are whole seconds.
+			hasWaited = ticks.Sleep(ctx, compromise.GatewayLag+time.Second)
+		}
 	}
 	if len(r.refused) > 0 { // each pass has ended the sessions of a role that it could not disable
 		return nil
@@ -159,7 +170,7 @@ func (r *revocation) checkRefused() error {
 		"Delete an access key or an inline policy of each, and repeat the command", strings.Join(r.refused, "; "))
 }
 
-// checkHistory returns an error if the store has forgotten some of what has happened since the theft.
+// checkHistory returns an error if the store has forgotten some of what has happened since the compromise.
 func (r *revocation) checkHistory() error {
 	if !r.since.Before(r.plan.KnownFrom) {
 		return nil

@@ -14,22 +14,26 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 )
 
-// list returns what remains of the theft. After an error, the list is incomplete.
+// list returns what remains of the compromise. After an error, the list is incomplete.
 func (r *revocation) list(ctx context.Context) ([]compromise.Finding, error) {
-	found, err := r.search(ctx, r.plan, true)
+	const withLocks = true
+	found, err := r.search(ctx, r.plan, withLocks)
 	if err != nil {
 		return found, err
 	}
-	// A bucket may be named for the writes of any session, so only the other findings show that the name exists.
-	signIns, err := r.plan.SignIns(len(closable(found))+len(r.shown) > 0, r.lockedOut)
+	// Findings to check do not prove that the name was ever used: the writes of any session can cause one.
+	hasChanges := len(onlyToRevert(found)) > 0 || len(r.shown) > 0
+	signIns, err := r.plan.SignIns(hasChanges, r.lockedOut)
 	found = append(signIns, found...)
-	if err != nil || len(closable(found)) > 0 || len(r.plan.Steps) > 0 {
+	isUnfinished := len(onlyToRevert(found)) > 0 || len(r.plan.Steps) > 0
+	if err != nil || isUnfinished {
 		return found, err
 	}
 	earlier, err := r.earlierChanges(ctx)
 	return append(found, earlier...), err
 }
 
+// search returns the thief's changes in IAM and in all buckets. A failure in one bucket does not end the search.
 func (r *revocation) search(ctx context.Context, plan *compromise.Plan, withLocks bool) ([]compromise.Finding, error) {
 	found := plan.InIAM()
 	buckets, err := presentAndDeletedBuckets(ctx, r.c)
@@ -42,7 +46,8 @@ func (r *revocation) search(ctx context.Context, plan *compromise.Plan, withLock
 		if failed != nil {
 			err = errors.Join(err, fmt.Errorf("bucket %s was not searched, so repeat the command: %w", b.Name, failed))
 		}
-		found = append(append(found, locks...), changes...) // object lock cannot be turned off before the release
+		found = append(found, locks...) // first, because object lock cannot be turned off before the release
+		found = append(found, changes...)
 	}
 	return found, err
 }
@@ -54,12 +59,15 @@ func (r *revocation) locksIn(ctx context.Context, b client.Bucket) ([]compromise
 	if err != nil || !ok {
 		return found, err
 	}
+	// Root's locks need a search of their own, because those after the change of its password are legitimate.
 	ofRoot, err := r.locksUntil(ctx, b, ended)
 	return append(found, ofRoot...), err
 }
 
-// locksUntil is locksIn for the credentials that the thief has lost at a time. The zero time stands for all others.
-func (r *revocation) locksUntil(ctx context.Context, b client.Bucket, end time.Time) (found []compromise.Finding, _ error) {
+// locksUntil returns a finding for each credential that has changed locks in a bucket, and that the thief could use
+// until exactly the time end. The zero time selects the credentials without such an end; see Plan.UsedUntil.
+func (r *revocation) locksUntil(ctx context.Context, b client.Bucket,
+	end time.Time) (found []compromise.Finding, _ error) {
 	period := " --since " + r.since.Format(time.RFC3339Nano)
 	if !end.IsZero() {
 		period += " --until " + end.Format(time.RFC3339Nano)
@@ -85,21 +93,26 @@ func (r *revocation) locksUntil(ctx context.Context, b client.Bucket, end time.T
 // earlierChanges says whether an earlier --since would find more. Thieves prepare their access before they do the
 // damage by which an operator chooses the time.
 func (r *revocation) earlierChanges(ctx context.Context) ([]compromise.Finding, error) {
-	whole, err := compromise.NewPlan(ctx, r.c.Client, r.name, time.Unix(1, 0), time.Time{})
+	beforeAllHistory := time.Unix(1, 0)
+	whole, err := compromise.NewPlan(ctx, r.c.Client, r.name, beforeAllHistory, time.Time{})
 	if err != nil {
 		return nil, err
 	}
-	found, err := r.search(ctx, whole, false)
-	count := len(whole.Steps) + len(closable(found))
+	const withLocks = false
+	found, err := r.search(ctx, whole, withLocks)
+	count := len(whole.Steps) + len(onlyToRevert(found))
 	if count == 0 {
 		return nil, err
 	}
-	return []compromise.Finding{{Class: compromise.ToCheck, Text: fmt.Sprintf("changes from before --since are in effect too "+
-		"(%d); --dry-run with an earlier time lists them", count)}}, err
+	text := fmt.Sprintf("changes from before --since are in effect too (%d); "+
+		"--dry-run with an earlier time lists them", count)
+	return []compromise.Finding{{Class: compromise.ToCheck, Text: text}}, err
 }
 
-func closable(found []compromise.Finding) []compromise.Finding {
-	return slices.DeleteFunc(slices.Clone(found), func(f compromise.Finding) bool { return f.Class == compromise.ToCheck })
+func onlyToRevert(found []compromise.Finding) []compromise.Finding {
+	return slices.DeleteFunc(slices.Clone(found), func(f compromise.Finding) bool {
+		return f.Class == compromise.ToCheck
+	})
 }
 
 func printFindings(out io.Writer, found []compromise.Finding) {

@@ -74,8 +74,8 @@ func rewrapDataKeys(ctx context.Context, s *cli.Session, c cli.Cluster, before *
 	return after, err
 }
 
-// checkAllReplaced returns an error if objects have stayed with a key of the gateways that the operator may be about to
-// remove: one that is not the first, replaces no key with the same id, and is not named in keep.
+// checkAllReplaced returns an error if objects still need an old key in sse.key, which the operator may be about to
+// remove. keep has the ids of old keys that are meant to stay.
 func checkAllReplaced(ctx context.Context, c cli.Cluster, uses *ompb.KeyUses, keep []string) error {
 	gateways, err := c.RunningGateways(ctx)
 	if len(gateways) == 0 {
@@ -86,7 +86,10 @@ func checkAllReplaced(ctx context.Context, c cli.Cluster, uses *ompb.KeyUses, ke
 	for _, key := range uses.GetKeys() {
 		sameID := func(fingerprint string) bool { return strings.HasPrefix(fingerprint, key.KeyId+":") }
 		i := slices.Index(keys, key.Fingerprint())
-		if i > 0 && key.Total() > 0 && !slices.ContainsFunc(keys[i+1:], sameID) && !slices.Contains(keep, key.KeyId) {
+		// New keys are put in front: at the top of the file, or before the key with the same id that they replace.
+		isOld := i > 0 && !slices.ContainsFunc(keys[i+1:], sameID)
+		mayBeRemoved := isOld && !slices.Contains(keep, key.KeyId)
+		if mayBeRemoved && key.Total() > 0 {
 			ids = append(ids, key.KeyId)
 		}
 	}

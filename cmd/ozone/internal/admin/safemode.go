@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -114,7 +113,10 @@ func waitOutOfSafemode(ctx context.Context, s *cli.Session, minimum int, timeout
 			return nil
 		}
 		if !ticks.Sleep(ctx, time.Second) {
-			return cmp.Or[error](err, ozerr.New(ozerr.Timeout, "still in safe mode after %s", timeout))
+			if err != nil {
+				return err
+			}
+			return ozerr.New(ozerr.Timeout, "still in safe mode after %s", timeout)
 		}
 	}
 }

@@ -37,13 +37,14 @@ a WARNING should be repaired soon.
 			switch j := statusJSONOf(status); {
 			case !asJSON:
 				err = printStatus(s.Out, status)
-			case status.CheckFigures() != nil:
+			case status.CheckFigures() != nil: // the metadata is not available, so the counts are unknown
 				err = cli.PrintJSON(s.Out, withoutFiguresJSON{j.Safety, j.Healthy, j.Problems, j.Notes, j.Disks})
 			default:
 				err = cli.PrintJSON(s.Out, j)
 			}
 			faults := causedBy("", status.Problems)
-			if hasFailed := check && len(faults) > 0; hasFailed && err == nil {
+			hasFailed := check && len(faults) > 0
+			if hasFailed && err == nil {
 				err = ozerr.New(ozerr.Unavailable, "%s", english.Plural(len(faults), "problem", ""))
 			}
 			return err
@@ -170,8 +171,8 @@ func describeUse(u *client.SpaceUse) string {
 		if b.Uploads > 0 {
 			lines += ", " + size(b.Uploads) + " unfinished uploads"
 		}
-		lines = lines + "\n"
-		title = ""
+		lines += "\n"
+		title = "" // only the first bucket has it
 	}
 	return lines
 }

@@ -48,15 +48,19 @@ type entity struct {
 	mark     iam.Mark
 }
 
+// parse returns the entity in a document, or the zero entity if the document is missing or invalid.
 func parse(d client.IAMDocument) (e entity) {
+	// The document is decoded as every type that it can have. Each type takes only the fields that it knows.
 	for _, part := range []any{&e.Identity, &e.policy, &e.provider, &e.mark} {
 		if json.Unmarshal(d.Content, part) != nil {
 			return entity{}
 		}
 	}
-	kind, _, _ := strings.Cut(d.Name, "/")
-	e.id, e.Kind, e.AccessKeys = cmp.Or(e.ID, d.Name), iam.Kind(kind), slices.Clone(d.Keys)
-	if e.mark.Actor != "" {
+	kind, _, _ := strings.Cut(d.Name, "/") // such as user/alice
+	e.id = cmp.Or(e.ID, d.Name)
+	e.Kind = iam.Kind(kind)
+	e.AccessKeys = slices.Clone(d.Keys)
+	if isPerson := e.mark.Actor != ""; isPerson {
 		e.Kind = personKind
 		e.Name = e.mark.Actor
 	}
@@ -98,7 +102,8 @@ func (e entity) items() map[item]string {
 		items[item{tagItem, tag.Key}] = string(encode([]iam.Tag{tag}))
 	}
 	for _, k := range e.AccessKeys {
-		if limits := e.AccessKeyDetails[k.ID]; !k.Inactive {
+		if !k.Inactive {
+			limits := e.AccessKeyDetails[k.ID]
 			items[item{keyItem, k.ID}] = limits.Policy + limits.Expires.String()
 		}
 	}
@@ -140,15 +145,18 @@ func (t *trace) addDeletion(by *ompb.Author, change *ompb.IAMChange) {
 	}
 }
 
+// noteChange adds a change of a document to the history of its entity, and returns that history. hostile says that the
+// thief has made the change.
 func (t *trace) noteChange(by *ompb.Author, change *ompb.IAMChange, hostile bool) *history {
 	before := parse(client.IAMDocumentFrom(change.Before))
 	after := parse(client.IAMDocumentFrom(change.After))
 	id := cmp.Or(after.id, before.id)
-	if before.id == "" {
+	if before.id == "" { // after a renaming, the earlier state is in the document that the same request has deleted
 		before = t.deleted[deletion{id, by.Index()}]
 	}
 	h := cmp.Or(t.entities[id], &history{ledgers: map[item]blame.Ledger{}})
-	if before.id == "" {
+	if isNewDocument := before.id == ""; isNewDocument {
+		// The first name and path must not count as changes to revert.
 		before.Path = after.Path
 		before.Name = after.Name
 		hasExisted := after.Owner != "" || after.OfRoot // root and the users of "ozone s3" need no document
@@ -166,7 +174,7 @@ func (t *trace) noteChange(by *ompb.Author, change *ompb.IAMChange, hostile bool
 	}
 	t.entities[id] = h
 	h.touched = h.touched || hostile
-	if after.id == "" {
+	if isDeletion := after.id == ""; isDeletion {
 		h.deleted = hostile || h.created // the thief's provider may have replaced one with the same id
 		return h
 	}

@@ -59,7 +59,9 @@ func command(program string, flags ...string) string {
 	for flag := range slices.Chunk(flags, 2) {
 		name := flag[0]
 		value := flag[1]
-		if scheme, _, isURL := strings.Cut(value, "://"); isURL && cli.ShellWord(scheme) == scheme {
+		scheme, _, hasSeparator := strings.Cut(value, "://")
+		isURL := hasSeparator && cli.ShellWord(scheme) == scheme // not a policy that merely contains a URL
+		if isURL {
 			urls[parameterOf(name)] = value
 		} else {
 			program += " --" + name + "=" + cli.ShellWord(value)

@@ -27,9 +27,10 @@ type bucketSearch struct {
 	everyVersion bool
 	ignoresACLs  bool
 
-	found, last, acls, tags []Finding
-	granting, tagged, past  int // numbers of versions
-	hasWrites, mayBePublic  bool
+	found, acls, tags      []Finding
+	last                   []Finding // their commands must run after all others
+	granting, tagged, past int       // numbers of versions
+	hasWrites, mayBePublic bool
 }
 
 // InBucket returns the thief's changes of a bucket that are still in effect. deletedID is 0 for a present bucket. Many
@@ -80,19 +81,29 @@ func (s *bucketSearch) addPage(page *ompb.Openings) {
 	s.mayBePublic = s.mayBePublic || page.HasPublicAcl
 }
 
+// addSetting adds the finding for a changed setting. The operator runs the commands in order, so a setting that can be
+// restored only after other changes goes to the end of the list.
 func (s *bucketSearch) addSetting(open *ompb.OpenSetting) {
 	text := "changed " + open.Name
-	if from, to := settingText(open.Before), settingText(open.Present); from != to {
+	from := settingText(open.Before)
+	to := settingText(open.Present)
+	if from != to {
 		text += fmt.Sprintf(" from %s to %s", cmp.Or(from, "none"), cmp.Or(to, "none"))
 	}
 	f := finding(text+remark(open.ChangedSince), fmt.Sprintf("ozone admin restore-setting %s %s %d",
 		cli.ShellWord(s.name), cli.ShellWord(open.Name), open.ChangeIndex))
-	switch earlier := open.Before.GetProperty().GetVersioning(); {
-	case earlier == "" && open.Present.GetProperty().GetVersioning() == "Suspended":
+	before := open.Before.GetProperty()
+
+	// Versioning cannot be suspended while the thief's object lock or replication is still on.
+	suspendsVersioning := open.Name == bucketsetting.Versioning && before.GetVersioning() != "Enabled"
+	// The present public access block may be all that keeps the thief's public ACLs from taking effect.
+	isAccessBlock := open.Name == bucketsetting.PublicAccessBlock
+	// Once ACLs are turned off, no ACL can be restored.
+	turnsACLsOff := before.GetObjectOwnership() == "BucketOwnerEnforced"
+	switch {
+	case before.GetVersioning() == "" && open.Present.GetProperty().GetVersioning() == "Suspended":
 		s.found = append(s.found, toCheck("%s; it cannot be turned off entirely", f.Text))
-	case open.Name == bucketsetting.Versioning && earlier != "Enabled", // object lock and replication prevent that
-		open.Name == bucketsetting.PublicAccessBlock,                            // may still block open ACLs
-		open.Before.GetProperty().GetObjectOwnership() == "BucketOwnerEnforced": // then no ACL can be put back
+	case suspendsVersioning, isAccessBlock, turnsACLsOff:
 		s.last = append(s.last, f)
 	default:
 		s.found = append(s.found, f)
@@ -102,6 +113,7 @@ func (s *bucketSearch) addSetting(open *ompb.OpenSetting) {
 // settingText returns a setting for people, or "" if it is stored in a form that they cannot read.
 func settingText(value *ompb.Setting) string {
 	property := value.GetProperty()
+	// A setting has only one of the following values. The others are empty, and add nothing to the text.
 	words := []string{property.GetVersioning() + property.GetObjectOwnership()}
 	if document := property.GetDocument(); document.GetKind() == "policy" {
 		return string(document.Content)
@@ -115,6 +127,7 @@ func settingText(value *ompb.Setting) string {
 	return strings.TrimSpace(strings.Join(words, " "))
 }
 
+// addVersion adds the findings for an upload that the thief has begun, or a version with the thief's ACL or tags.
 func (s *bucketSearch) addVersion(v *ompb.OpenVersion) {
 	if v.UploadId != "" {
 		s.found = append(s.found, finding(v.Key+" has an unfinished upload with grants, tags or locks",
@@ -165,6 +178,8 @@ func grantsIn(text string) string {
 	return cmp.Or(strings.Join(words, ", "), "nothing")
 }
 
+// result returns the findings in the order in which their commands must run. If appendFew has left out some versions,
+// one summary replaces the findings about ACLs or tags.
 func (s *bucketSearch) result() []Finding {
 	if s.ignoresACLs && s.granting > 0 {
 		s.acls = []Finding{toCheck("changed ACLs of %s, which cannot be put back while ACLs are turned off",

@@ -28,15 +28,20 @@ func (p *Plan) SignIns(hasChanges, lockedOut bool) (found []Finding, _ error) {
 		}
 	}
 	user := parse(p.present[userPrefix+t.name])
-	switch unknown := user.id == "" && !t.isRole && !hasChanges; {
-	case t.isRoot, t.person != nil, t.owners[t.name] != "", user.id != "" && !user.OfRoot:
-	case unknown && lockedOut && isWebIdentity(t.name):
-		return []Finding{toCheck("%s: nothing to revert under exactly this name", t.name)}, nil
-	case unknown:
+	isOrdinaryUser := user.id != "" && !user.OfRoot
+	isAccessKey := t.owners[t.name] != ""
+	isInIAM := user.id != "" || t.isRole
+	switch {
+	case t.isRoot: // the gateways were checked above
+	case t.person != nil, isAccessKey, isOrdinaryUser: // the plan disables these
+	case !isInIAM && !hasChanges: // the name may be misspelt
+		if lockedOut && isWebIdentity(t.name) {
+			return []Finding{toCheck("%s: nothing to revert under exactly this name", t.name)}, nil
+		}
 		return nil, ozerr.New(ozerr.UserNotFound, `IAM has no user, role or permanent access key %q: `+
 			`use the name that "ozone undo" shows, such as role/NAME for the session of a role, `+
 			`or the value of MINIO_ROOT_USER for root`, t.name)
-	case lockedOut:
+	case lockedOut: // the operator has done what the next two cases ask for
 	case t.isRole:
 		add(t.name, "the thief may also have a key that can assume this role, or may have assumed "+
 			"other roles; revoke those or rule that out, and add --locked-out")
@@ -76,9 +81,11 @@ func (p *Plan) InIAM() (found []Finding) {
 	return slices.Concat(deleted[policyKind], found, changed[policyKind]) // only a detached policy can be deleted
 }
 
+// findings returns the thief's changes of one existing entity that are still in effect.
 func (p *Plan) findings(e entity, h *history) (found []Finding) {
-	hasStatus := e.Kind != providerKind && e.Kind != policyKind
-	if h.created && !hasStatus { // even a detached policy gives rights, if a token of single sign-on names that policy
+	canBeDisabled := e.Kind != providerKind && e.Kind != policyKind
+	if h.created && !canBeDisabled {
+		// Detaching a policy is not enough: it still gives rights if a token of single sign-on names it.
 		return []Finding{finding("created", append(e.deleteOldVersions(), e.aws("delete-KIND"))...)}
 	}
 	present := e.items()
@@ -115,7 +122,7 @@ func (p *Plan) hasEntity(kind iam.Kind, name string) bool {
 func (p *Plan) createAgain(e entity, changedSince bool) Finding {
 	text := e.title() + ": deleted" + remark(changedSince)
 	if p.hasEntity(e.Kind, e.Name) {
-		return finding(text + "; another one has the name now, but not its place in policies and ACLs")
+		return finding(text + "; another one has the name now, but not its rights from policies and ACLs")
 	} else if e.Owner != "" || e.OfRoot { // IAM does not create these users
 		return finding(text)
 	}
@@ -128,6 +135,7 @@ func (p *Plan) createAgain(e entity, changedSince bool) Finding {
 			"policy-document", e.policy.Document()),
 	}
 	commands := []string{creations[e.Kind]}
+	// The first command creates a bare entity. Further commands add what that lacks, such as policies and tags.
 	created := entity{Identity: iam.Identity{Path: e.Path, Name: e.Name, Trust: e.PermanentTrust()}, policy: e.policy}
 	earlier := e.items()
 	for _, i := range differing(created.items(), earlier) {
@@ -152,7 +160,7 @@ func (e entity) restore(i item, earlier, present string) []string {
 		nameItem:       {"update-KIND", "new-" + string(e.Kind) + "-name", earlier},
 		pathItem:       {"update-KIND", "new-path", earlier},
 	}
-	if earlier == "" {
+	if earlier == "" { // the thief has added the item, so the command removes it
 		operations = map[string][]string{
 			attachedItem: {"detach-KIND-policy", "policy-arn", i.name},
 			inlineItem:   {"delete-KIND-policy", "policy-name", i.name},
@@ -183,9 +191,12 @@ func (e entity) restoreContent(document string) []string {
 			return []string{e.aws("set-default-policy-version", "version-id", fmt.Sprint("v", v.Number))}
 		}
 	}
-	makeRoom := e.deleteOldVersions()
-	return append(makeRoom[:min(1, len(makeRoom))],
-		e.aws("create-policy-version --set-as-default", "policy-document", document))
+	create := e.aws("create-policy-version --set-as-default", "policy-document", document)
+	// A policy can have only five versions, so an old one is deleted first.
+	if deletions := e.deleteOldVersions(); len(deletions) > 0 {
+		return []string{deletions[0], create}
+	}
+	return []string{create}
 }
 
 func (e entity) deleteOldVersions() (commands []string) {

@@ -74,8 +74,8 @@ func (p *Plan) RootLockedOut() (time.Time, bool) {
 // HasUsed reports whether the thief may have acted as a user with an access key, which may be "", at any time.
 func (p *Plan) HasUsed(user, accessKey string) bool { return len(p.suspectsFor(user, accessKey)) > 0 }
 
-// UsedUntil returns the time of RootLockedOut if only the root password let the thief act as a user with an access key.
-// Otherwise it returns the zero time.
+// UsedUntil returns when the thief lost the use of a user and an access key, if that use depended on the root password
+// alone: the time of RootLockedOut. For all other credentials it returns the zero time.
 func (p *Plan) UsedUntil(user, accessKey string) time.Time {
 	ended, ok := p.RootLockedOut()
 	hasOtherEnd := func(s *ompb.Suspect) bool { return s.UntilNs != p.trace.rootEndedNs }
@@ -85,20 +85,25 @@ func (p *Plan) UsedUntil(user, accessKey string) time.Time {
 	return ended
 }
 
+// suspectsFor returns the suspects that match a user and an access key, regardless of the time.
 func (p *Plan) suspectsFor(user, accessKey string) ompb.Suspects {
 	if user == identity.Anonymous {
 		user = ""
 	}
 	return slices.DeleteFunc(slices.Clone(p.suspects), func(s *ompb.Suspect) bool {
-		return !ompb.Suspects{s}.Include(&ompb.Author{User: user, AccessKey: accessKey, DateNs: s.FromNs})
+		// With a date from the suspect's own period, only the names decide.
+		author := &ompb.Author{User: user, AccessKey: accessKey, DateNs: s.FromNs}
+		return !ompb.Suspects{s}.Include(author)
 	})
 }
 
 // addUsers finds the exposed secrets, and adds the users without a document to p.present.
 func (p *Plan) addUsers(ctx context.Context, c *client.Client) (err error) {
-	for after, more := "", true; more; {
+	const pageSize = 1000
+	after := ""
+	for more := true; more; {
 		var page []client.User
-		if page, more, err = c.ListUsers(ctx, "", after, 1000); err != nil {
+		if page, more, err = c.ListUsers(ctx, "", after, pageSize); err != nil {
 			return err
 		}
 		for _, u := range page {
@@ -106,7 +111,8 @@ func (p *Plan) addUsers(ctx context.Context, c *client.Client) (err error) {
 			if u.HasSecret && p.trace.known[u.Name] != nil {
 				p.exposed = append(p.exposed, u.Name)
 			}
-			if name := userPrefix + u.Name; p.present[name].Name == "" {
+			name := userPrefix + u.Name
+			if _, hasDocument := p.present[name]; !hasDocument {
 				p.present[name] = client.IAMDocument{Name: name, Content: encode(iam.PlainUser(u))}
 			}
 		}
@@ -123,9 +129,10 @@ func (p *Plan) step(format string, args ...any) {
 func (p *Plan) addDocument(d client.IAMDocument) {
 	e := parse(d)
 	t := p.trace
-	steps := len(p.Steps)
+	stepsBefore := len(p.Steps)
 	h := cmp.Or(t.entities[e.id], &history{})
-	isStolen := !e.OfRoot && (d.Name == userPrefix+t.name || e.id == t.stolenUser)
+	isNamedUser := d.Name == userPrefix+t.name || e.id == t.stolenUser // the thief may have renamed the user
+	isStolen := isNamedUser && !e.OfRoot
 	for i, k := range e.AccessKeys {
 		isOpen := !k.Inactive || slices.Contains(e.EndedKeys, k.ID)
 		isKnown := k.ID == t.name || t.known[k.ID] != nil
@@ -146,18 +153,19 @@ func (p *Plan) addDocument(d client.IAMDocument) {
 		e.disable()
 	}
 	p.entities = append(p.entities, e)
-	if len(p.Steps) > steps {
+	if isChanged := len(p.Steps) > stepsBefore; isChanged {
 		p.documents = append(p.documents, client.IAMDocument{Name: d.Name, Content: e.content(), Keys: e.AccessKeys})
 	}
 }
 
-// whyDisable returns "" if an entity stays as it is.
+// whyDisable returns the reason for disabling an entity, or "" if the entity stays as it is.
 func (p *Plan) whyDisable(e entity, h *history, isStolen bool) string {
 	_, hasOtherTrust := h.ledgers[item{kind: trustItem}].Earlier(e.PermanentTrust())
 	switch {
 	case p.trace.person != nil && p.trace.person.WebIdentity == e.mark.WebIdentity:
 		return "you have named this person"
 	case e.OfRoot, e.Kind != iam.User && e.Kind != iam.Role:
+		return ""
 	case isStolen:
 		return "you have named it"
 	case h.created:
@@ -193,7 +201,9 @@ func (e entity) content() []byte {
 	return encode(e.mark)
 }
 
-// endRoleSessions is needed because a session outlasts the trust that began it, and can begin sessions of other roles.
+// endRoleSessions adds a step that ends the sessions of all roles, if the thief may have one. Disabling a role is not
+// enough: a session outlasts the trust that began it, and can begin sessions of other roles. began is the start of the
+// revocation, and ended is the stored mark with the time before which sessions are invalid.
 func (p *Plan) endRoleSessions(began time.Time, ended iam.Mark) {
 	changed := p.trace.trustChanged
 	reason := "has changed a role or an identity provider"
@@ -202,7 +212,10 @@ func (p *Plan) endRoleSessions(began time.Time, ended iam.Mark) {
 		reason = "may have used one to begin others"
 	}
 	disablesRole := slices.ContainsFunc(p.documents, func(d client.IAMDocument) bool { return grantsSessions(d.Name) })
-	if !disablesRole && (changed.IsZero() || !changed.After(ended.Time.Add(-GatewayLag))) {
+	// The mark is dated ahead by GatewayLag, because gateways begin sessions until they have read a change.
+	lastEnded := ended.Time.Add(-GatewayLag)
+	mayHaveSession := !changed.IsZero() && changed.After(lastEnded)
+	if !disablesRole && !mayHaveSession {
 		return
 	}
 	ended.Time = slices.MaxFunc([]time.Time{changed, time.Now()}, time.Time.Compare).Add(GatewayLag)
@@ -232,7 +245,8 @@ func (p *Plan) CarryOut(ctx context.Context, c *client.Client) (refused []string
 		case !errors.Is(err, ozerr.InvalidArgument):
 			failed = cmp.Or(failed, err)
 		case len(batch) > 1: // om does not say which document it has refused
-			batches = slices.Insert(batches, 0, slices.Collect(slices.Chunk(batch, 1))...)
+			oneByOne := slices.Collect(slices.Chunk(batch, 1))
+			batches = slices.Concat(oneByOne, batches)
 		default:
 			refused = append(refused, fmt.Sprintf("%s cannot be disabled (%v)", parse(batch[0]).title(), err))
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 )
 
-// webAccess is what the trust policies have allowed at any time since the theft.
+// webAccess is what the trust policies have allowed at any time since the compromise.
 type webAccess struct {
 	toStolenRole bool // web identities could assume the stolen role
 	toAnyRole    bool // web identities could assume some role
@@ -41,16 +41,20 @@ func (t *trace) addRole(d client.IAMDocument) {
 // addWebIdentities suspects all web identities if any could reach the stolen role, because the history records their
 // sessions under their own names, even after they have gone from one role to another.
 func (t *trace) addWebIdentities() {
-	if t.web.toStolenRole || (t.web.toAnyRole && t.web.fromRoles) {
+	throughOtherRole := t.web.toAnyRole && t.web.fromRoles
+	if t.web.toStolenRole || throughOtherRole {
 		t.suspects = append(t.suspects, &ompb.Suspect{User: ompb.AnyWebIdentity, FromNs: t.since.UnixNano()})
 	}
 }
 
-// addOpenedRole suspects the sessions of a role from the moment at which a stolen role has changed its document. A
+// addOpenedRole suspects the sessions of a role from the time at which a stolen role has changed its document. A
 // stolen key needs no such rule, because all its sessions are recorded with that key.
 func (t *trace) addOpenedRole(document string, by *ompb.Author) {
+	if !t.isRole || !strings.HasPrefix(document, ompb.RolePrefix) {
+		return
+	}
 	ofRole := &ompb.Author{User: document, DateNs: by.DateNs}
-	if t.isRole && strings.HasPrefix(document, ompb.RolePrefix) && !t.suspects.Include(ofRole) {
+	if !t.suspects.Include(ofRole) {
 		t.suspects = append(t.suspects, &ompb.Suspect{User: document, FromNs: by.DateNs})
 	}
 }

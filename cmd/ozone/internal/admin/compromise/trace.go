@@ -1,5 +1,5 @@
-// Package compromise follows a stolen key through the history of IAM (trace.go), disables the credentials that its thief has
-// gained (plan.go), and lists what else the thief has changed (findings.go). It reverts nothing.
+// Package compromise follows a stolen key through the history of IAM (trace.go), disables the credentials that its
+// thief has gained (plan.go), and lists what else the thief has changed (findings.go). It reverts nothing.
 package compromise
 
 import (
@@ -26,11 +26,11 @@ type trace struct {
 	since      time.Time
 	stolenUser string // the entity.id of the user with that name, which the thief may have changed
 	suspects   ompb.Suspects
-	owners     map[string]string        // the users of all access keys that have existed since the theft
+	owners     map[string]string        // the users of all access keys that have existed since the compromise
 	known      map[string]*ompb.Suspect // by access key: the thief has chosen or read its present secret
-	entities   map[string]*history      // by entity.id: the entities that have changed since the theft
+	entities   map[string]*history      // by entity.id: the entities that have changed since the compromise
 	deleted    map[deletion]entity      // see addDeletion
-	issuers    []*ompb.Author           // who has given the stolen name a secret since the theft
+	issuers    []*ompb.Author           // who has given the stolen name a secret since the compromise
 	exported   bool                     // the thief has read all secrets
 	// trustChanged is the time of the thief's last change of a role or an identity provider.
 	trustChanged time.Time
@@ -57,7 +57,9 @@ func newTrace(name string, since time.Time) *trace {
 	}
 }
 
-// follow reads the history twice, because a key may have been used before the first change that names its user.
+// follow fills the trace from the history of IAM, and returns the time at which that history begins. It reads the
+// history twice, because a key may have been used before the first change that names its user: the first pass collects
+// keys and roles, and the second one decides which changes are the thief's.
 func (t *trace) follow(ctx context.Context, c *client.Client, present []client.IAMDocument) (time.Time, error) {
 	if err := t.addPerson(ctx, c, present); err != nil {
 		return time.Time{}, err
@@ -92,10 +94,13 @@ func (t *trace) addRoot(ctx context.Context, c *client.Client, mark iam.Mark) er
 			t.oldGateways = append(t.oldGateways, g.Title())
 		}
 	}
-	if !mark.OthersEnded.IsZero() && len(t.oldGateways) == 0 && hasPasswordsOf(mark, gateways) {
+	// The thief is locked out only when no gateway has the stolen password any more.
+	allHaveNewPassword := len(t.oldGateways) == 0 && hasPasswordsOf(mark, gateways)
+	if allHaveNewPassword && !mark.OthersEnded.IsZero() {
 		t.rootEndedNs = mark.OthersEnded.UnixNano()
 	}
-	t.suspects[0].UntilNs = t.rootEndedNs
+	stolenName := t.suspects[0] // see newTrace
+	stolenName.UntilNs = t.rootEndedNs
 	t.suspects = append(t.suspects, &ompb.Suspect{User: ompb.Root, FromNs: t.since.UnixNano(), UntilNs: t.rootEndedNs})
 	return nil
 }
@@ -104,20 +109,22 @@ func (t *trace) addRoot(ctx context.Context, c *client.Client, mark iam.Mark) er
 func (t *trace) addPerson(ctx context.Context, c *client.Client, present []client.IAMDocument) error {
 	recorded, err := cli.RecordedName(ctx, c, t.name)
 	if err != nil || !isWebIdentity(recorded) {
+		// A user or a key takes precedence over people with the same name. SignIns warns of those people.
 		t.namesakes = iam.StateOf(present).PeopleNamed(t.name)
 		return err
 	}
 	if t.person, err = iam.StateOf(present).FindPerson(recorded); t.person == nil {
 		return err
 	}
-	for _, name := range []string{t.person.Actor, t.person.WebIdentity} { // the latter until the store knew the name
+	// Changes from before the store knew the person's name are recorded under the web identity.
+	for _, name := range []string{t.person.Actor, t.person.WebIdentity} {
 		t.suspects = append(t.suspects, &ompb.Suspect{User: name, FromNs: t.since.UnixNano()})
 	}
 	return nil
 }
 
-// hasPasswordsOf reports whether the root mark knows the password of each gateway. A gateway records its password a
-// moment after its start. Until then, the times in the mark are those of the stolen password.
+// hasPasswordsOf reports whether the root mark knows the password of each gateway. A gateway records its password
+// shortly after its start. Until then, the times in the mark are those of the stolen password.
 func hasPasswordsOf(mark iam.Mark, gateways []*ompb.AnnounceGateway) bool {
 	recorded := map[int64]bool{}
 	for _, firstUse := range mark.FirstUses {
@@ -131,6 +138,8 @@ func hasPasswordsOf(mark iam.Mark, gateways []*ompb.AnnounceGateway) bool {
 // isWebIdentity relies on the space between provider and subject, which no other kind of name has.
 func isWebIdentity(name string) bool { return strings.Contains(name, " ") }
 
+// addKeys records the owner of each access key in a user's document. A user's name is an access key too. All keys of
+// the stolen user count as known to the thief.
 func (t *trace) addKeys(d client.IAMDocument) {
 	user, ok := strings.CutPrefix(d.Name, userPrefix)
 	if !ok || len(d.Content) == 0 {
@@ -150,35 +159,45 @@ func (t *trace) addKeys(d client.IAMDocument) {
 	}
 }
 
+// noteNewSecret records who knows the secret of an access key after that secret was set.
+func (t *trace) noteNewSecret(key string, by *ompb.Author, hostile bool) {
+	isOfStolenName := key == t.name || t.owners[key] == t.name
+	beforeLockout := t.rootEndedNs == 0 || by.DateNs < t.rootEndedNs
+	switch {
+	case hostile:
+		t.learn(key, by.DateNs)
+	case isOfStolenName && beforeLockout: // the author may be the thief under another name
+		t.issuers = append(t.issuers, by)
+	case t.known[key] != nil: // somebody else has replaced a secret that the thief knew
+		t.known[key].UntilNs = by.DateNs
+		delete(t.known, key)
+	}
+}
+
+// visit adds the next change in the history of IAM to the trace. Whatever credentials a suspect gains by the change
+// become suspects too.
 func (t *trace) visit(by *ompb.Author, change *ompb.IAMChange) {
 	hostile := t.suspects.Include(by)
 	name := change.After.GetName()
 	for _, key := range change.NewSecrets {
-		isStolen := (key == t.name || t.owners[key] == t.name) && (t.rootEndedNs == 0 || by.DateNs < t.rootEndedNs)
-		switch {
-		case hostile:
-			t.learn(key, by.DateNs)
-		case isStolen:
-			t.issuers = append(t.issuers, by)
-		case t.known[key] != nil:
-			t.known[key].UntilNs = by.DateNs
-			delete(t.known, key)
-		}
+		t.noteNewSecret(key, by, hostile)
 	}
 	switch {
-	case name == iam.ExportMark && hostile:
+	case name == iam.ExportMark && hostile: // an export contains all secrets
 		t.exported = true
 		for key := range t.owners {
 			t.learn(key, by.DateNs)
 		}
 	case name != "":
 		h := t.noteChange(by, change, hostile)
-		if h.touched && !hostile && strings.HasPrefix(name, providerPrefix) {
-			t.trustChanged = time.Unix(0, by.DateNs) // unlike a role, a provider was not disabled until its repair
+		isRepair := h.touched && !hostile
+		if isRepair && strings.HasPrefix(name, providerPrefix) {
+			// Unlike a role, a provider cannot be disabled, so the thief could begin sessions until this repair.
+			t.trustChanged = time.Unix(0, by.DateNs)
 		}
 	}
 	if hostile && grantsSessions(name) {
-		if t.trustChanged.IsZero() {
+		if t.trustChanged.IsZero() { // from the first such change on, any web identity may be the thief's
 			t.suspects = append(t.suspects, &ompb.Suspect{User: ompb.AnyWebIdentity, FromNs: by.DateNs})
 		}
 		t.trustChanged = time.Unix(0, by.DateNs)
@@ -199,12 +218,15 @@ func (t *trace) learn(accessKey string, fromNs int64) {
 	}
 }
 
-// suspectsInBuckets adds anonymous callers, because a thief who has opened a bucket needs no key there.
+// suspectsInBuckets returns whose changes in buckets count as the thief's. That includes anonymous callers, because a
+// thief who has opened a bucket needs no key there.
 func (t *trace) suspectsInBuckets() ompb.Suspects {
 	for _, s := range t.suspects {
-		if s.UntilNs != 0 && s.UntilNs != t.rootEndedNs { // no gateway caches the root password
+		// Gateways cache secrets, so a replaced one works a little longer. They do not cache the root password.
+		if s.UntilNs != 0 && s.UntilNs != t.rootEndedNs {
 			s.UntilNs += int64(secretLag)
 		}
 	}
-	return append(t.suspects, &ompb.Suspect{FromNs: t.since.UnixNano()})
+	anonymous := &ompb.Suspect{FromNs: t.since.UnixNano()}
+	return append(t.suspects, anonymous)
 }
