@@ -29,22 +29,24 @@ func (s *Session) DefineArguments(cmd *cobra.Command) {
 	}
 }
 
-// asInUsage implements cobra.PositionalArgs.
+// asInUsage implements cobra.PositionalArgs. It checks the arguments against a usage such as "get <key-uri> [file]".
 func asInUsage(cmd *cobra.Command, args []string) error {
 	for _, a := range argument.FindAllStringSubmatch(cmd.Use, -1) {
 		flag := a[1]
-		kind := a[2]
+		isRequired := a[2] == "<"
 		name := a[3]
 		anyNumber := a[4] != ""
 		switch {
-		case flag != "" && cmd.Flags().Lookup(strings.Trim(flag, "- ")).Value.String() == "":
-			return Usagef("missing option %s", strings.TrimSpace(flag))
-		case flag != "":
+		case flag != "": // as in "--user <name>"; its value is not among args
+			value := cmd.Flags().Lookup(strings.Trim(flag, "- ")).Value.String()
+			if value == "" {
+				return Usagef("missing option %s", strings.TrimSpace(flag))
+			}
 		case len(args) > 0 && anyNumber:
 			return nil
 		case len(args) > 0:
 			args = args[1:]
-		case kind == "<":
+		case isRequired:
 			return Usagef("missing argument <%s>", name)
 		}
 	}

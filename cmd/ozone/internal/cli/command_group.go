@@ -47,7 +47,8 @@ func NoSuchCommand(cmd *cobra.Command, args []string) error {
 func elsewhere(cmd *cobra.Command, name string) []string {
 	var found []string
 	for _, c := range cmd.Commands() {
-		if c.IsAvailableCommand() && (c.Name() == name || c.HasAlias(name)) {
+		hasName := c.Name() == name || c.HasAlias(name)
+		if hasName && c.IsAvailableCommand() {
 			found = append(found, strconv.Quote(c.CommandPath()))
 		}
 		found = append(found, elsewhere(c, name)...)
@@ -55,10 +56,10 @@ func elsewhere(cmd *cobra.Command, name string) []string {
 	return found
 }
 
-// FlagError implements cobra's FlagErrorFunc. In a group a flag belongs to a command that does
-// not exist, which is the mistake to report.
+// FlagError implements cobra's FlagErrorFunc. Most errors become usage errors.
 func FlagError(cmd *cobra.Command, err error) error {
 	if args := cmd.Flags().Args(); cmd.HasSubCommands() && len(args) > 0 {
+		// In "ozone sh key lst -a", the mistake to report is the unknown command, not the unknown flag.
 		return cmd.Args(cmd, args)
 	}
 	if coded, ok := errors.AsType[*ozerr.Error](err); ok {

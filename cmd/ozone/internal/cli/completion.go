@@ -50,7 +50,7 @@ func (s *Session) CompleteURI(deepest Level) cobra.CompletionFunc {
 		})
 		directive := cobra.ShellCompDirectiveNoFileComp
 		if len(found) == 1 && strings.HasSuffix(found[0], "/") {
-			directive |= cobra.ShellCompDirectiveNoSpace
+			directive |= cobra.ShellCompDirectiveNoSpace // the URI goes on after the slash
 		}
 		return found, directive
 	}
@@ -109,10 +109,13 @@ func candidates(ctx context.Context, c Cluster, a URI, typed string, deepest Lev
 
 // typedLevel returns the level of the last part of typed, which may be empty.
 func typedLevel(a URI, typed string) Level {
-	switch slash := strings.HasSuffix(typed, "/"); {
-	case a.Key != "" || (a.Bucket != "" && slash):
+	endsWithSlash := strings.HasSuffix(typed, "/")
+	bucketIsComplete := a.Bucket != "" && endsWithSlash
+	volumeIsComplete := a.Volume != "" && endsWithSlash
+	switch {
+	case a.Key != "" || bucketIsComplete:
 		return KeyLevel
-	case a.Bucket != "" || (a.Volume != "" && slash):
+	case a.Bucket != "" || volumeIsComplete:
 		return BucketLevel
 	}
 	return VolumeLevel

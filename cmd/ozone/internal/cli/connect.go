@@ -30,14 +30,17 @@ func ConnectWithin(budget time.Duration) Connector {
 	return func(ctx context.Context, oms []string, key []byte) (*client.Client, func() error, error) {
 		tcp := new(rpc.TCP)
 		first, err := probe(ctx, tcp, oms)
-		for began := time.Now(); rpc.IsLateName(err) && ctx.Err() == nil && time.Since(began) < budget; {
+		began := time.Now()
+		hasTimeLeft := func() bool { return ctx.Err() == nil && time.Since(began) < budget }
+		for rpc.IsLateName(err) && hasTimeLeft() { // a slow lookup of the name does not mean that om is down
 			first, err = probe(ctx, tcp, oms)
 		}
 		if err != nil {
 			return nil, nil, err
 		}
-		oms = slices.Concat([]string{first},
-			slices.DeleteFunc(slices.Clone(oms), func(a string) bool { return a == first }))
+		// The client begins with the om that has answered.
+		others := slices.DeleteFunc(slices.Clone(oms), func(a string) bool { return a == first })
+		oms = append([]string{first}, others...)
 		network := rpc.ClientOptions{Key: key, Dial: tcp.Dial}
 		om, err := omclient.New(oms, omclient.Options{Budget: budget, RPC: network})
 		if err != nil {
@@ -105,7 +108,9 @@ func (s *Session) omAddresses(c *conf.Config, host string) ([]string, error) {
 	if err != nil {
 		return nil, ozerr.Wrap(ozerr.InvalidArgument, err, "configuration")
 	}
-	if service != "" && s.om == "" && (host == "" || host == service) {
+	uriNamesOM := host != "" && host != service
+	isOverridden := s.om != "" || uriNamesOM
+	if service != "" && !isOverridden {
 		oms, err := c.OMAddresses()
 		return oms, ozerr.Wrap(ozerr.InvalidArgument, err, "configuration")
 	}

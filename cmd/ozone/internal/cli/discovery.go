@@ -24,21 +24,28 @@ func (s *Session) StoreConfig(host string) (*conf.Config, error) {
 		return nil, err
 	}
 	stores := discovery.Find(s.Running)
-	if service, err := c.Service(); len(stores) == 0 || service != "" || err != nil {
+	service, err := c.Service()
+	if err != nil {
 		return c, nil // OMs reports the error
+	}
+	if len(stores) == 0 || service != "" {
+		return c, nil
 	}
 	addresses, err := s.omAddresses(c, host)
 	if err != nil {
 		return nil, err
 	}
 	chosen := slices.IndexFunc(stores, func(r discovery.Store) bool { return SameOM(r.OM, addresses[0]) })
-	if chosen < 0 && SameOM("localhost:9862", addresses[0]) { // as in the settings of a server before it has grown
+	if chosen < 0 && SameOM("localhost:9862", addresses[0]) {
+		// A server that has grown into a cluster may still have the default address in its settings.
 		chosen = slices.IndexFunc(stores, func(r discovery.Store) bool { return r.Cluster != nil })
 	}
-	if s.om == "" && host == "" && !c.IsSet(OMAddressKey) {
+	isOnCommandLine := s.om != "" || host != ""
+	if !isOnCommandLine && !c.IsSet(OMAddressKey) {
 		switch {
 		case len(stores) == 1:
-			if chosen < 0 && s.Listens != nil && s.Listens(addresses[0]) { // containers do not announce themselves
+			// A store in Docker does not announce itself, but may listen at the default address.
+			if chosen < 0 && s.hasListener(addresses[0]) {
 				fmt.Fprintf(s.Err, "Using the store in %s. All that are running: %s, --om %s (perhaps in Docker)\n",
 					stores[0].Data, choices(stores), ForPeople(addresses[0]))
 			}
@@ -53,12 +60,19 @@ func (s *Session) StoreConfig(host string) (*conf.Config, error) {
 	if chosen < 0 {
 		return c, nil
 	}
-	settings := map[string]string{OMAddressKey: stores[chosen].OM}
+	return s.withRunningStore(c, stores[chosen])
+}
+
+func (s *Session) hasListener(address string) bool { return s.Listens != nil && s.Listens(address) }
+
+// withRunningStore adds the addresses and the admin key that a store has announced to c, and returns c.
+func (s *Session) withRunningStore(c *conf.Config, store discovery.Store) (*conf.Config, error) {
+	settings := map[string]string{OMAddressKey: store.OM}
 	if !s.ThisMachine {
-		maps.Copy(settings, stores[chosen].Cluster)
+		maps.Copy(settings, store.Cluster)
 	}
-	if key := stores[chosen].AdminKey; key != "" && !c.IsSet("ozone.admin.key.file") {
-		if stores[chosen].KeyLost {
+	if key := store.AdminKey; key != "" && !c.IsSet("ozone.admin.key.file") {
+		if store.KeyLost {
 			return nil, ozerr.New(ozerr.Unavailable, "the server runs, but no disk has an intact copy of its admin "+
 				"key, such as %s: mount lost disks again, or put a good copy of the key there", key)
 		}
@@ -66,7 +80,7 @@ func (s *Session) StoreConfig(host string) (*conf.Config, error) {
 	}
 	for name, value := range settings {
 		if err := c.Set(name, value, "running store"); err != nil {
-			return nil, ozerr.Wrap(ozerr.InvalidArgument, err, "the running store in %s", stores[chosen].Data)
+			return nil, ozerr.Wrap(ozerr.InvalidArgument, err, "the running store in %s", store.Data)
 		}
 	}
 	return c, nil
@@ -113,13 +127,20 @@ func choices(stores []discovery.Store) string {
 func SameOM(here, called string) bool {
 	host, port, err := net.SplitHostPort(here)
 	calledHost, calledPort, calledErr := net.SplitHostPort(called)
-	return err == nil && calledErr == nil && port == calledPort &&
-		(host == calledHost || (isLocal(host) && isLocal(calledHost)))
+	if err != nil || calledErr != nil {
+		return false
+	}
+	bothLocal := isLocal(host) && isLocal(calledHost)
+	sameHost := host == calledHost || bothLocal
+	return sameHost && port == calledPort
 }
 
 func isLocal(host string) bool {
 	ip := net.ParseIP(host)
-	return host == "localhost" || (ip != nil && (ip.IsLoopback() || ip.IsUnspecified()))
+	if ip == nil {
+		return host == "localhost"
+	}
+	return ip.IsLoopback() || ip.IsUnspecified()
 }
 
 // ForPeople replaces an unspecified IP address with localhost, in a URL or in host:port.
@@ -132,7 +153,7 @@ func ForPeople(address string) string {
 		scheme += "://"
 	}
 	host, port, err := net.SplitHostPort(rest)
-	if ip := net.ParseIP(host); err != nil || ip == nil || !ip.IsUnspecified() {
+	if err != nil || !net.ParseIP(host).IsUnspecified() {
 		return address
 	}
 	return scheme + net.JoinHostPort("localhost", port)

@@ -48,8 +48,9 @@ func escapeControls(text string) string {
 		case r == '\n' || r == '\t':
 			b.WriteRune(r)
 		case r == unicode.ReplacementChar && !strings.HasPrefix(text[i:], string(unicode.ReplacementChar)):
+			// The loop yields the replacement character for a byte that is not valid UTF-8.
 			fmt.Fprintf(&b, `\x%02x`, text[i])
-		case r < ' ' || r == 0x7f:
+		case r < ' ' || r == 0x7f: // the control characters of ASCII
 			fmt.Fprintf(&b, `\x%02x`, r)
 		case unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r):
 			fmt.Fprintf(&b, `\u%04x`, r)
@@ -66,7 +67,7 @@ func OneLine(text string) string { return strings.ReplaceAll(escapeControls(text
 
 // ShellQuote quotes text as one word on one line for a POSIX shell.
 func ShellQuote(text string) string {
-	if OneLine(text) != text {
+	if hasControls := OneLine(text) != text; hasControls { // only the form $'…' has escapes
 		return "$'" + escapeBytes(strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace(text)) + "'"
 	}
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"

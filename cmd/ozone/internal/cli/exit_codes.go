@@ -65,6 +65,7 @@ func errorLine(err error) string {
 	if !errors.As(err, &coded) {
 		line = string(foreignCode(err)) + " " + line
 	} else if !strings.HasPrefix(line, string(coded.Code)) {
+		// A wrapped error has its code in the middle: "put: CODE message" becomes "CODE put: message".
 		line = string(coded.Code) + " " + strings.Replace(line, coded.Error(), coded.Message, 1)
 	}
 	if coded != nil && coded.Code == ozerr.AdminKeyRefused {

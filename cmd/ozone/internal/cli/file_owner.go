@@ -22,6 +22,7 @@ func AsOwner(dir string, do func() error) (err error) {
 	case user == 0:
 		return do()
 	}
+	// The group changes first and returns last, because only root may change it.
 	formerGroup := os.Getegid()
 	if err := syscall.Setegid(group); err != nil {
 		return err
@@ -40,8 +41,9 @@ func ownerOf(dir string) (user, group int, err error) {
 		return 0, 0, err
 	}
 	info, err := os.Stat(dir)
-	for ; errors.Is(err, fs.ErrNotExist); info, err = os.Stat(dir) {
+	for errors.Is(err, fs.ErrNotExist) {
 		dir = filepath.Dir(dir)
+		info, err = os.Stat(dir)
 	}
 	if err != nil {
 		return 0, 0, err

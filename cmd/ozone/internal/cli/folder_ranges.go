@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
+	"strings"
 )
 
 // series matches MinIO's notation for several folders, as in /data{1...4}.
@@ -11,16 +12,18 @@ var series = regexp.MustCompile(`\{(\d+)\.\.\.(\d+)\}`)
 
 // ExpandFolders returns the folders that arg stands for. Numbers keep leading zeros.
 func ExpandFolders(arg string) (dirs []string) {
-	at := series.FindStringSubmatchIndex(arg)
-	if at == nil {
+	match := series.FindStringSubmatch(arg)
+	if match == nil {
 		return []string{arg}
 	}
-	first := arg[at[2]:at[3]]
-	last := arg[at[4]:at[5]]
+	before, after, _ := strings.Cut(arg, match[0])
+	first := match[1]
+	last := match[2]
 	from, _ := strconv.Atoi(first)
 	to, _ := strconv.Atoi(last)
 	for i := from; i <= min(to, from+maxFolders); i++ {
-		dirs = append(dirs, ExpandFolders(fmt.Sprintf("%s%0*d%s", arg[:at[0]], len(first), i, arg[at[1]:]))...)
+		number := fmt.Sprintf("%0*d", len(first), i)
+		dirs = append(dirs, ExpandFolders(before+number+after)...) // there may be more ranges: /a{1...2}/b{1...4}
 	}
 	return dirs
 }

@@ -30,7 +30,7 @@ func indented(v any, prefix string) ([]byte, error) {
 	return escapeInJSON(spaceBeforeColons(bytes.TrimRight(b.Bytes(), "\n"))), nil
 }
 
-// spaceBeforeColons writes members as Ozone does, "name" : 1, because scripts search for that text.
+// spaceBeforeColons writes fields as Ozone does, "name" : 1, because scripts search for that text.
 func spaceBeforeColons(document []byte) []byte {
 	out := make([]byte, 0, len(document))
 	var inString, escaped bool
@@ -54,7 +54,10 @@ func spaceBeforeColons(document []byte) []byte {
 // occur only in strings, so the document keeps its meaning.
 func escapeInJSON(b []byte) []byte {
 	isControl := func(r rune) bool {
-		return r != '\n' && (unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r))
+		if r == '\n' { // between the lines of the document
+			return false
+		}
+		return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)
 	}
 	if !bytes.ContainsFunc(b, isControl) {
 		return b

@@ -25,7 +25,8 @@ type Pages[T, ID any] struct {
 
 // Each calls do for each item, until do returns ErrEnough or fails.
 func (p Pages[T, ID]) Each(do func(T) error) error {
-	for after := p.After; ; {
+	after := p.After
+	for {
 		items, more, err := p.Fetch(after, cmp.Or(p.size, ListPage))
 		for i := 0; i < len(items) && err == nil; i++ {
 			if p.Keep == nil || p.Keep(items[i]) {
@@ -35,8 +36,10 @@ func (p Pages[T, ID]) Each(do func(T) error) error {
 		switch {
 		case errors.Is(err, ErrEnough):
 			return nil
-		case err != nil || !more || len(items) == 0:
+		case err != nil:
 			return err
+		case !more || len(items) == 0:
+			return nil
 		}
 		after = p.ID(items[len(items)-1])
 	}

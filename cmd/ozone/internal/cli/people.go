@@ -13,7 +13,7 @@ import (
 
 // RecordedName returns the name under which the history has the changes of somebody: ompb.Root for root's login name,
 // and iam.Person.Actor for a person from an identity provider. Any other name stays as it is. People can often choose
-// their names, so they come last.
+// their own names, so root and users take precedence over a person with the same name.
 func RecordedName(ctx context.Context, c *client.Client, name string) (string, error) {
 	if slices.Contains([]string{"", ompb.Root, ompb.UserName("")}, name) {
 		return name, nil
@@ -33,7 +33,8 @@ func RecordedName(ctx context.Context, c *client.Client, name string) (string, e
 		return "", err
 	}
 	person, err := iam.StateOf(state.Documents).FindPerson(name)
-	if person == nil || name == person.WebIdentity { // changes from before the person's note have the web identity
+	// A web identity stays, because changes from before the store knew the person's name are recorded under it.
+	if person == nil || name == person.WebIdentity {
 		return name, err
 	}
 	return person.Actor, nil

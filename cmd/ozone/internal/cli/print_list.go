@@ -29,8 +29,9 @@ func NewListIn(w io.Writer, document any) (*List, error) {
 	}
 	text := string(b)
 	at := strings.LastIndex(text, "[]")
-	line := text[strings.LastIndexByte(text[:at], '\n')+1:]
-	indent, _, _ := strings.Cut(line, `"`)
+	// The array is in a line such as `    "diffList" : []`, whose indentation ends at the first quote.
+	lineStart := strings.LastIndexByte(text[:at], '\n') + 1
+	indent, _, _ := strings.Cut(text[lineStart:], `"`)
 	return &List{w: w, asJSON: true, before: text[:at], after: text[at+len("[]"):], indent: indent}, nil
 }
 
@@ -55,11 +56,11 @@ func (l *List) Add(v any, text string) error {
 
 // Close prints the end of the list. It does not close the writer.
 func (l *List) Close() error {
-	end := "\n" + l.indent + "]"
-	switch {
-	case !l.asJSON:
+	if !l.asJSON {
 		return nil
-	case l.count == 0:
+	}
+	end := "\n" + l.indent + "]"
+	if l.count == 0 { // Add has not printed the beginning
 		end = l.before + "[]"
 	}
 	_, err := io.WriteString(l.w, end+l.after+"\n")
@@ -95,7 +96,7 @@ func (l *Limit) AddFlags(f *pflag.FlagSet, name, shorthand string, length int, n
 // PrintPages prints the items up to the limit as a JSON array, and a note if there are more.
 func PrintPages[T, ID, JSON any](s *Session, pages Pages[T, ID], l Limit, show func(T) JSON) error {
 	if !l.all && pages.Keep == nil {
-		pages.size = min(ListPage-1, l.length) + 1 // one more shows whether there are more
+		pages.size = min(ListPage-1, l.length) + 1 // an extra item shows whether the list goes on
 	}
 	list := NewList(s.Out, true)
 	err := pages.Each(func(item T) error {

@@ -34,7 +34,9 @@ func (t QuotaTarget) change(ctx context.Context, s *Session, arg string, c clien
 		return err
 	}
 	return s.WithCluster(ctx, host, func(ctx context.Context, cluster Cluster) error {
-		if setsLimit := (c.Bytes != nil && *c.Bytes > 0) || (c.Objects != nil && *c.Objects > 0); setsLimit {
+		limitsBytes := c.Bytes != nil && *c.Bytes > 0 // 0 removes the limit
+		limitsObjects := c.Objects != nil && *c.Objects > 0
+		if limitsBytes || limitsObjects {
 			if err := checkCanBeLimited(ctx, cluster, of); err != nil {
 				return err
 			}
@@ -44,7 +46,8 @@ func (t QuotaTarget) change(ctx context.Context, s *Session, arg string, c clien
 	})
 }
 
-// checkCanBeLimited returns an error if om would accept a quota that does not limit what its name suggests.
+// checkCanBeLimited returns an error for a quota that om would accept, but that would not have the intended effect:
+// one on the volume s3v, or on a user who does not exist.
 func checkCanBeLimited(ctx context.Context, cluster Cluster, of client.UsageScope) error {
 	if of.Volume == S3Volume {
 		return ozerr.New(ozerr.InvalidArgument,
@@ -84,7 +87,8 @@ stores nothing. All versions count, and the parts of unfinished uploads; replica
 func QuotaFlags(f *pflag.FlagSet, c *client.QuotaChange) {
 	bytes := func(text string) error {
 		n, err := conf.ParseSize(text)
-		if err != nil || n <= 0 || strings.Contains(text, ".") {
+		isWholeNumber := err == nil && !strings.Contains(text, ".")
+		if !isWholeNumber || n <= 0 {
 			return ozerr.New(ozerr.InvalidArgument,
 				"%s is invalid: a space quota is a whole number with a unit, such as 512MB or 10GB", text)
 		}

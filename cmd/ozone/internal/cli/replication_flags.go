@@ -2,6 +2,7 @@ package cli
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -14,6 +15,7 @@ import (
 // them. what names the stored things in the help.
 func ReplicationFlags(f *pflag.FlagSet, config *client.ReplicationConfig, what string) {
 	var kind, value string
+	// The two flags can come in any order, so each computes config anew from both values.
 	set := func(flag *string) func(string) error {
 		return func(text string) (err error) {
 			*flag = strings.ToUpper(text)
@@ -28,18 +30,20 @@ func ReplicationFlags(f *pflag.FlagSet, config *client.ReplicationConfig, what s
 
 // replicationConfig returns what the values of --type and --replication stand for. Each may be "".
 func replicationConfig(kind, value string) (c client.ReplicationConfig, err error) {
-	copies, notCopies := ParseCopies(value)
+	copies, copiesErr := ParseCopies(value)
+	isDefault := value == "" || value == "DEFAULT"
+	impliesRatis := kind == "" && copiesErr == nil // as in "-r THREE" without --type
 	switch {
 	case kind == "STAND_ALONE" || kind == "CHAINED":
 		return c, ozerr.New(ozerr.NotSupported, "replication type %s; use RATIS or EC", kind)
-	case kind != "" && kind != "RATIS" && kind != "EC":
+	case !slices.Contains([]string{"", "RATIS", "EC"}, kind):
 		return c, errors.New("use RATIS or EC")
-	case kind == "" && (value == "" || value == "DEFAULT"):
+	case kind == "" && isDefault:
 		return c, nil
 	case kind == "EC" && value == "":
 		return client.ReplicationConfig{Scheme: client.SchemeAuto}, nil
-	case kind == "RATIS" || (kind == "" && notCopies == nil):
-		return client.ReplicationConfig{Replication: copies, Scheme: client.SchemeNone}, notCopies
+	case kind == "RATIS" || impliesRatis:
+		return client.ReplicationConfig{Replication: copies, Scheme: client.SchemeNone}, copiesErr
 	}
 	c.Scheme, err = client.SchemeName(value)
 	switch {

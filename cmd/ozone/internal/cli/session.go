@@ -85,7 +85,7 @@ func (s *Session) Printf(format string, args ...any) error {
 	return err
 }
 
-// Done prints that a change was made, or else returns err, its result.
+// Done reports the result of a change: it returns err if the change has failed, and otherwise prints the message.
 func (s *Session) Done(err error, format string, args ...any) error {
 	if err != nil {
 		return err
@@ -147,7 +147,9 @@ func (s *Session) WithCluster(ctx context.Context, host string, f func(context.C
 	if err != nil {
 		return err
 	}
-	return cmp.Or(f(ctx, Cluster{c}), closeAll())
+	err = f(ctx, Cluster{c})
+	closeErr := closeAll()
+	return cmp.Or(err, closeErr)
 }
 
 // OnCluster returns a cobra RunE that calls f with a connection to the configured om.
@@ -178,7 +180,8 @@ func (s *Session) OnURI(parse func(string) (URI, error),
 	}
 }
 
-// suggestS3Bucket adds advice to the error if photos/docs was read as a volume and a bucket, and photos is a bucket.
+// suggestS3Bucket adds advice to err if the missing volume has the name of an S3 bucket. For example, photos/docs is
+// read as the bucket docs in the volume photos, but the user probably means s3://photos/docs.
 func suggestS3Bucket(ctx context.Context, c Cluster, a URI, err error) error {
 	if !errors.Is(err, ozerr.VolumeNotFound) || a.Bucket == "" {
 		return err

@@ -23,7 +23,7 @@ func (c Cluster) GetObject(ctx context.Context, ref client.KeyRef, expectedOwner
 	return o, err
 }
 
-// ListObjects lists objects, or the moments in .snapshot/.
+// ListObjects lists objects, or the points in time in .snapshot/.
 func (c Cluster) ListObjects(ctx context.Context, ref client.BucketRef,
 	o client.ListOptions) (client.Listing, error) {
 	index, err := snapshotpath.IsIndex(ctx, c.Client, ref, o)
@@ -43,7 +43,8 @@ func (c Cluster) ListObjects(ctx context.Context, ref client.BucketRef,
 // CopyObject copies an object. Only the source may be below .snapshot/.
 func (c Cluster) CopyObject(ctx context.Context, src, dst client.KeyRef,
 	o client.CopyOptions) (client.Object, error) {
-	if src.Volume == dst.Volume && src.Bucket == dst.Bucket && src.Key == dst.Key { // it would only reset the ACL
+	sameBucket := src.Volume == dst.Volume && src.Bucket == dst.Bucket
+	if sameBucket && src.Key == dst.Key { // it would only reset the ACL
 		return client.Object{}, ozerr.New(ozerr.InvalidArgument, "%q cannot be copied onto itself", src.Key)
 	}
 	f, err := snapshotpath.Of(ctx, c.Client, src.BucketRef, src.Key)

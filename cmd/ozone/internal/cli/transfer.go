@@ -17,6 +17,7 @@ import (
 
 // PutKey stores a body under a key. The ETag of the key is the MD5 of the body.
 func PutKey(ctx context.Context, c Cluster, ref client.KeyRef, body io.Reader, o client.PutOptions) error {
+	// Only gateways can encrypt, so a bucket that encrypts by default is refused here.
 	// om would refuse the key too, but only after the plain text has reached the disks.
 	bucket, err := c.StatBucket(ctx, ref.BucketRef, o.ExpectedOwner)
 	if err != nil {
@@ -124,6 +125,7 @@ func WriteFile(target string, force bool, fill func(io.Writer) error) error {
 	if force {
 		return os.Rename(temp, target)
 	}
+	// Unlike a rename, a link fails if the target exists.
 	if err := os.Link(temp, target); errors.Is(err, fs.ErrExist) {
 		return exists(target)
 	} else if err != nil { // the file system has no hard links

@@ -101,11 +101,15 @@ func ParseRoot(s string) (URI, error) {
 // something below it.
 func parseAt(s string, level Level, below bool) (URI, error) {
 	a, err := parseURI(s)
-	if level >= BucketLevel && IsBareName(s) {
-		a.Volume, a.Bucket = S3Volume, a.Volume
+	if level >= BucketLevel && IsBareName(s) { // photos stands for /s3v/photos
+		a.Bucket = a.Volume
+		a.Volume = S3Volume
 	}
+	if err != nil {
+		return a, err
+	}
+	endsAtBucket := level == BucketLevel && !below
 	switch {
-	case err != nil:
 	case a.Volume == "":
 		err = badURI(s, "volume name is required")
 	case level >= BucketLevel && a.Bucket == "":
@@ -114,7 +118,7 @@ func parseAt(s string, level Level, below bool) (URI, error) {
 		err = badURI(s, "key name is required, as in s3://bucket/key or /volume/bucket/key")
 	case level == VolumeLevel && a.Bucket != "":
 		err = badURI(s, "delimiters (/) are not allowed in a volume name")
-	case level == BucketLevel && !below && strings.Trim(a.Key, "/") != "":
+	case endsAtBucket && strings.Trim(a.Key, "/") != "":
 		err = badURI(s, "delimiters (/) are not allowed in a bucket name")
 	}
 	return a, err
@@ -176,8 +180,10 @@ func (a URI) KeyRef() client.KeyRef {
 // bucket.
 func ParseS3Bucket(s string) (URI, error) {
 	a, err := parseURI(s)
-	if err == nil && a.Volume != "" && a.Bucket == "" {
-		a.Volume, a.Bucket = "", a.Volume
+	isSingleName := a.Volume != "" && a.Bucket == "" // parseURI takes the first name for a volume
+	if err == nil && isSingleName {
+		a.Bucket = a.Volume
+		a.Volume = ""
 		return a, nil
 	}
 	return ParseBucket(s)
