@@ -66,6 +66,7 @@ type recordJSON struct {
 	BlockLength uint64 `json:"blockLength,omitempty"`
 }
 
+// runContainer prints the records and the damaged ranges of a container's log. It fails if there is damage.
 func runContainer(path string, s *cli.Session) (err error) {
 	f, err := vfs.Disk{}.Open(path)
 	if err != nil {
@@ -76,6 +77,7 @@ func runContainer(path string, s *cli.Session) (err error) {
 	h, err := format.ReadFileHeader(f)
 	headerLost := errors.Is(err, format.ErrHeaderLost)
 	if headerLost {
+		// The scan needs the salt from the header to verify the records.
 		h.Salt, err = format.RecoverSalt(f)
 	}
 	if err != nil {

@@ -47,12 +47,13 @@ The tables are ` + strings.Join(names, ", ") + `.
 	}
 }
 
+// runOM prints a table from a metadata directory or from a backup.
 func runOM(path string, t omTable, s *cli.Session) error {
 	if err := dataformat.CheckDir(path); err != nil {
 		return err
 	}
 	dir := filepath.Join(path, "table")
-	if _, err := os.Stat(dir); err != nil { // a backup
+	if _, err := os.Stat(dir); err != nil { // no database, so path is a backup
 		temp, err := os.MkdirTemp("", "ozone-debug-")
 		if err != nil {
 			return err

@@ -53,7 +53,8 @@ func versionTable(name string, rows table.KeyTable) omTable {
 		it := rows.Iter(t, nil)
 		defer it.Close()
 		for ok := it.Seek(nil); ok; ok = it.Next() {
-			if row := rows.Decode(it); t.Err() != nil || !f(it.Key(), row) {
+			row := rows.Decode(it)
+			if t.Err() != nil || !f(it.Key(), row) {
 				return
 			}
 		}
@@ -65,7 +66,7 @@ func readable(key []byte) string {
 	text := make([]byte, len(key))
 	for i, b := range key {
 		switch {
-		case b == 0 && i > 0:
+		case b == 0 && i > 0: // a zero byte separates the parts
 			text[i] = '/'
 		case b < ' ' || b > '~':
 			return hex.EncodeToString(key)

@@ -57,7 +57,7 @@ func verifyReplicas(ctx context.Context, a cli.URI, all bool, c cli.Cluster, s *
 	result := struct {
 		Keys []keyResult `json:"keys"`
 		Pass bool        `json:"pass"`
-	}{[]keyResult{}, true}
+	}{Keys: []keyResult{}, Pass: true}
 	verify := func(name string) error {
 		ref := a.KeyRef()
 		ref.Key = name
@@ -69,7 +69,7 @@ func verifyReplicas(ctx context.Context, a cli.URI, all bool, c cli.Cluster, s *
 		if err != nil {
 			return err
 		}
-		k := keyResult{a.Volume, a.Bucket, name, blockResults(checks), true}
+		k := keyResult{Volume: a.Volume, Bucket: a.Bucket, Name: name, Blocks: blockResults(checks), Pass: true}
 		for _, check := range checks {
 			k.Pass = k.Pass && check.Err == nil
 		}
@@ -84,10 +84,11 @@ func verifyReplicas(ctx context.Context, a cli.URI, all bool, c cli.Cluster, s *
 		err = verify(a.Key)
 	} else {
 		err = cli.Objects(ctx, c, a.BucketRef(), "").Each(func(k client.ObjectInfo) error {
-			if err := verify(k.Key); ozerr.CodeOf(err) != ozerr.KeyNotFound { // deleted since it was listed
-				return err
+			err := verify(k.Key)
+			if ozerr.CodeOf(err) == ozerr.KeyNotFound { // deleted since it was listed
+				return nil
 			}
-			return nil
+			return err
 		})
 	}
 	if err != nil {
@@ -106,8 +107,9 @@ func verifyReplicas(ctx context.Context, a cli.URI, all bool, c cli.Cluster, s *
 // blockResults groups the checks by block.
 func blockResults(checks []client.ReplicaCheck) []blockResult {
 	blocks := []blockResult{}
-	for _, check := range checks {
-		if n := len(blocks); n == 0 || blocks[n-1].Container != check.Container || blocks[n-1].Local != check.Local {
+	sameBlock := func(a, b client.ReplicaCheck) bool { return a.Container == b.Container && a.Local == b.Local }
+	for i, check := range checks {
+		if i == 0 || !sameBlock(check, checks[i-1]) {
 			blocks = append(blocks, blockResult{Container: check.Container, Local: check.Local})
 		}
 		r := replicaResult{Datanode: check.Node, Pass: check.Err == nil}
