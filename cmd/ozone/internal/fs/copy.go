@@ -14,17 +14,18 @@ func (f *files) transfer(ctx context.Context, args []string, force bool, do func
 	to := args[len(args)-1]
 	return f.eachSource(ctx, sources, func(found file, many bool) error {
 		if found.Key == "" {
-			return fmt.Errorf("`%s' is not in a bucket", found.place)
+			return fmt.Errorf("`%s' is not in a bucket", found.location)
 		}
 		p, err := f.target(ctx, to, found.base(), many)
 		if err == nil && !force {
-			err = f.free(ctx, p)
+			err = f.checkAbsent(ctx, p)
 		}
 		if err != nil {
 			return err
 		}
-		if found.folder && found.BucketRef() == p.BucketRef() && strings.HasPrefix(p.Key+"/", found.Key+"/") {
-			return fmt.Errorf("`%s' is in `%s'", p, found.place)
+		targetIsInSource := found.BucketRef() == p.BucketRef() && strings.HasPrefix(p.Key+"/", found.Key+"/")
+		if found.folder && targetIsInSource {
+			return fmt.Errorf("`%s' is in `%s'", p, found.location)
 		}
 		names, prefix, err := f.keysOf(ctx, found)
 		if err != nil {
@@ -53,7 +54,8 @@ func copyFiles(ctx context.Context, f *files, given flags, args []string) error 
 	})
 }
 
-// checkRedundancy refuses a copy that would be less safe than the other files of its bucket.
+// checkRedundancy refuses a copy that would be less safe than the other files of its new bucket. A copy shares
+// the blocks of its source, and so keeps their redundancy.
 func (f *files) checkRedundancy(ctx context.Context, from client.KeyRef, to client.BucketRef) error {
 	if from.BucketRef == to {
 		return nil

@@ -45,7 +45,8 @@ func (f *files) eachSource(ctx context.Context, args []string, do func(found fil
 		if err != nil {
 			f.failed(err)
 		}
-		several := len(args) > 1 || len(found) > 1 || err != nil
+		mayMatchSeveral := len(found) > 1 || err != nil // after an error, found may be incomplete
+		several := len(args) > 1 || mayMatchSeveral
 		for _, file := range found {
 			if err := do(file, several); err != nil {
 				f.failed(err)
@@ -55,8 +56,8 @@ func (f *files) eachSource(ctx context.Context, args []string, do func(found fil
 	return ctx.Err()
 }
 
-// eachPlace calls do with each of the paths, at which there may be nothing.
-func (f *files) eachPlace(args []string, do func(place) error) error {
+// eachLocation calls do with each of the paths, at which there may be nothing.
+func (f *files) eachLocation(args []string, do func(location) error) error {
 	for _, arg := range args {
 		p, err := parse(arg)
 		if err == nil {
@@ -71,7 +72,7 @@ func (f *files) eachPlace(args []string, do func(place) error) error {
 
 // file is a file or a folder.
 type file struct {
-	place
+	location
 	folder   bool
 	size     int64
 	modified time.Time
@@ -80,17 +81,18 @@ type file struct {
 	etag     string
 }
 
-// stat returns what is at a place.
-func (f *files) stat(ctx context.Context, p place) (file, error) {
+// stat returns what is at a location.
+func (f *files) stat(ctx context.Context, p location) (file, error) {
+	isS3Volume := p.Volume == cli.S3Volume && p.Bucket == ""
 	switch {
-	case p.Volume == "" || (p.Volume == cli.S3Volume && p.Bucket == ""):
-		return file{place: p, folder: true}, nil
+	case p.Volume == "" || isS3Volume: // the root and /s3v always exist
+		return file{location: p, folder: true}, nil
 	case p.Bucket == "":
 		v, err := f.store.GetVolume(ctx, p.Volume)
-		return file{place: p, folder: true, modified: v.Modified, owner: v.Owner}, missing(p, err)
+		return file{location: p, folder: true, modified: v.Modified, owner: v.Owner}, missing(p, err)
 	case p.Key == "":
 		b, err := f.store.GetBucket(ctx, p.BucketRef(), "")
-		return file{place: p, folder: true, modified: b.Modified, owner: b.Owner}, missing(p, err)
+		return file{location: p, folder: true, modified: b.Modified, owner: b.Owner}, missing(p, err)
 	}
 	o, err := f.store.GetObject(ctx, p.KeyRef(), "")
 	if err == nil {
@@ -102,23 +104,24 @@ func (f *files) stat(ctx context.Context, p place) (file, error) {
 	return f.statFolder(ctx, p)
 }
 
-// statFolder returns the folder at a place in a bucket, even if an object has the same name.
-func (f *files) statFolder(ctx context.Context, p place) (file, error) {
+// statFolder returns the folder at a location in a bucket, even if an object has the same name.
+func (f *files) statFolder(ctx context.Context, p location) (file, error) {
+	// A folder exists if any key is in it, and shows the date and the owner of the first such key.
 	page, err := f.store.ListObjects(ctx, p.BucketRef(), client.ListOptions{Prefix: p.Key + "/", Limit: 1})
 	if err == nil && len(page.Objects) == 0 {
-		if p.Key+"/" == snapshotpath.Root {
-			return file{place: p, folder: true}, nil
+		if p.Key+"/" == snapshotpath.Root { // every bucket has the folder .snapshot/
+			return file{location: p, folder: true}, nil
 		}
 		err = named(p, errNotFound)
 	}
 	if err != nil {
 		return file{}, missing(p, err)
 	}
-	return file{place: p, folder: true, modified: page.Objects[0].Modified, owner: page.Objects[0].Owner}, nil
+	return file{location: p, folder: true, modified: page.Objects[0].Modified, owner: page.Objects[0].Owner}, nil
 }
 
 // missing returns Hadoop's message if err says that something on the way to p does not exist.
-func missing(p place, err error) error {
+func missing(p location, err error) error {
 	for _, code := range []ozerr.Code{ozerr.VolumeNotFound, ozerr.BucketNotFound, ozerr.KeyNotFound} {
 		if errors.Is(err, code) {
 			return named(p, errNotFound)
@@ -127,30 +130,30 @@ func missing(p place, err error) error {
 	return err
 }
 
-func fileOf(p place, o client.ObjectInfo) file {
+func fileOf(p location, o client.ObjectInfo) file {
 	replicas := 1
 	if o.Replication == client.Three {
 		replicas = 3
 	}
-	return file{place: p, size: o.Size, modified: o.Modified, owner: o.Owner, replicas: replicas, etag: o.ETag}
+	return file{location: p, size: o.Size, modified: o.Modified, owner: o.Owner, replicas: replicas, etag: o.ETag}
 }
 
 // list calls do for everything in a folder, in order of name.
-func (f *files) list(ctx context.Context, p place, do func(file) error) error {
+func (f *files) list(ctx context.Context, p location, do func(file) error) error {
 	return f.listNamed(ctx, p, func() { f.failed(named(p, errNoFileName)) }, do)
 }
 
 // listNamed is like list, and calls skip for the entries whose name in the folder is empty.
-func (f *files) listNamed(ctx context.Context, p place, skip func(), do func(file) error) error {
+func (f *files) listNamed(ctx context.Context, p location, skip func(), do func(file) error) error {
 	switch {
 	case p.Volume == "":
 		return cli.Volumes(ctx, f.store, "").Each(func(v client.Volume) error {
-			return do(file{place: p.child(v.Name), folder: true, modified: v.Modified, owner: v.Owner})
+			return do(file{location: p.child(v.Name), folder: true, modified: v.Modified, owner: v.Owner})
 		})
 	case p.Bucket == "":
 		volume := p.BucketRef().Volume
 		return cli.Buckets(ctx, f.store, volume, "").Each(func(b client.Bucket) error {
-			return do(file{place: p.child(b.NameIn(volume)), folder: true, modified: b.Modified, owner: b.Owner})
+			return do(file{location: p.child(b.NameIn(volume)), folder: true, modified: b.Modified, owner: b.Owner})
 		})
 	}
 	prefix := ""
@@ -158,14 +161,16 @@ func (f *files) listNamed(ctx context.Context, p place, skip func(), do func(fil
 		prefix = p.Key + "/"
 	}
 	return f.keys(ctx, p, prefix, "/", func(name string, o *client.ObjectInfo) error {
-		switch inside := p.child(strings.TrimPrefix(name, prefix)); {
-		case name == prefix && (o == nil || o.Size == 0): // the empty key of this folder
+		inside := p.child(strings.TrimPrefix(name, prefix))
+		hasContent := o != nil && o.Size != 0
+		switch {
+		case name == prefix && !hasContent: // the empty key of this folder
 			return nil
-		case name == prefix, inside.Key == p.Key:
+		case name == prefix, inside.Key == p.Key: // no path can name an object "dir/", or the folder of the key "/a"
 			skip()
 			return nil
 		case o == nil:
-			return do(file{place: inside, folder: true})
+			return do(file{location: inside, folder: true})
 		default:
 			return do(fileOf(inside, *o))
 		}
@@ -174,15 +179,21 @@ func (f *files) listNamed(ctx context.Context, p place, skip func(), do func(fil
 
 // keys calls do for the keys and the common prefixes below a prefix, in order. A common prefix has
 // no object.
-func (f *files) keys(ctx context.Context, p place, prefix, delimiter string,
+func (f *files) keys(ctx context.Context, p location, prefix, delimiter string,
 	do func(string, *client.ObjectInfo) error) error {
-	for after, more := "", true; more; {
+	after := ""
+	for more := true; more; {
 		page, err := f.store.ListObjects(ctx, p.BucketRef(),
 			client.ListOptions{Prefix: prefix, Delimiter: delimiter, After: after, Limit: cli.ListPage})
+		// A page has two sorted lists, which are merged by name.
 		objects := page.Objects
 		folders := page.CommonPrefixes
 		for err == nil && len(objects)+len(folders) > 0 {
-			if len(objects) == 0 || (len(folders) > 0 && folders[0] < objects[0].Key) {
+			folderIsNext := len(folders) > 0
+			if folderIsNext && len(objects) > 0 {
+				folderIsNext = folders[0] < objects[0].Key
+			}
+			if folderIsNext {
 				err = do(folders[0], nil)
 				folders = folders[1:]
 				continue
@@ -209,6 +220,7 @@ func (f *files) expand(ctx context.Context, arg string) ([]file, error) {
 	if err == nil {
 		return []file{found}, nil
 	}
+	// Hadoop also expands {a,b}, and patterns in folders. Those are not supported, and get an error that says so.
 	hasAlternatives, _ := path.Match("*{*,*}*", p.base())
 	hasOtherPattern := hasAlternatives || strings.Contains(p.parent().String(), "*")
 	if errors.Is(err, errNotFound) && hasOtherPattern {
@@ -218,6 +230,7 @@ func (f *files) expand(ctx context.Context, arg string) ([]file, error) {
 		return nil, err
 	}
 	var matches []file
+	// An entry without a file name is an error only if the pattern includes it, as * does.
 	skip := func() {
 		if isMeant, _ := path.Match(p.base(), ""); isMeant {
 			f.failed(named(p.parent(), errNoFileName))
@@ -236,9 +249,9 @@ func (f *files) expand(ctx context.Context, arg string) ([]file, error) {
 	return matches, missing(p, err)
 }
 
-// statAsWritten is like stat for the place of an argument, and respects the slashes that parse has dropped. In S3, a//b
-// and a/b are different keys, and there can be an object a beside the folder a/.
-func (f *files) statAsWritten(ctx context.Context, p place, arg string) (file, error) {
+// statAsWritten is like stat for the location of an argument, and respects the slashes that parse has dropped.
+// In S3, a//b and a/b are different keys, and there can be an object a beside the folder a/.
+func (f *files) statAsWritten(ctx context.Context, p location, arg string) (file, error) {
 	stat := f.stat
 	if strings.HasSuffix(arg, "/") && p.Key != "" {
 		stat = f.statFolder
@@ -256,7 +269,7 @@ func (f *files) walk(ctx context.Context, from file, do func(file) error) error 
 	if !from.folder {
 		return do(from)
 	}
-	return f.list(ctx, from.place, func(entry file) error {
+	return f.list(ctx, from.location, func(entry file) error {
 		if err := do(entry); err != nil || !entry.folder {
 			return err
 		}

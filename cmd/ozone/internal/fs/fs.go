@@ -128,7 +128,9 @@ func NewCommand(s *cli.Session) *cobra.Command {
 			if err := cmd.Root().PersistentFlags().Parse(args[:at]); err != nil {
 				return cli.Usagef("%v", err)
 			}
-			if help, _ := cmd.Root().PersistentFlags().GetBool("help"); help || at == len(args) || args[at] == "-help" {
+			hasHelpFlag, _ := cmd.Root().PersistentFlags().GetBool("help")
+			hasVerb := at < len(args) && args[at] != "-help"
+			if hasHelpFlag || !hasVerb {
 				return cmd.Help()
 			}
 			return run(cmd.Context(), s, strings.TrimPrefix(args[at], "-"), args[at+1:])
@@ -142,8 +144,10 @@ func verbIndex(args []string, global *pflag.FlagSet) int {
 		if isVerb(args[i]) {
 			return i
 		}
-		if f := global.Lookup(strings.TrimPrefix(args[i], "--")); f != nil && f.NoOptDefVal == "" {
-			i++ // its value
+		flag := global.Lookup(strings.TrimPrefix(args[i], "--"))
+		takesValue := flag != nil && flag.NoOptDefVal == ""
+		if takesValue {
+			i++ // the value is no verb, even in "--conf test"
 		}
 	}
 	return len(args)
@@ -152,8 +156,18 @@ func verbIndex(args []string, global *pflag.FlagSet) int {
 // isVerb reports whether an argument looks like a verb, and not like a flag of every command.
 func isVerb(arg string) bool {
 	name, dash := strings.CutPrefix(arg, "-")
-	return find(name) != nil || (dash && len(name) > 1 && name[0] != '-' && name[0] != 'D')
+	switch {
+	case find(name) != nil:
+		return true
+	case !dash || len(name) <= 1: // a value, or a short flag such as -h
+		return false
+	}
+	isGlobalFlag := name[0] == '-' || name[0] == 'D' // such as --verbose or -Dkey=value
+	return !isGlobalFlag
 }
+
+// isFlag reports whether an argument after the verb is a flag. A single dash stands for standard input.
+func isFlag(arg string) bool { return strings.HasPrefix(arg, "-") && arg != "-" }
 
 func find(name string) *verb {
 	for _, v := range verbs() {
@@ -174,10 +188,10 @@ func run(ctx context.Context, s *cli.Session, name string, args []string) error 
 		return cli.Usagef("-%s: Unknown command", name)
 	}
 	var given flags
-	for len(args) > 0 && strings.HasPrefix(args[0], "-") && args[0] != "-" {
+	for len(args) > 0 && isFlag(args[0]) {
 		flag := args[0][1:]
 		args = args[1:]
-		if flag == "-" {
+		if flag == "-" { // "--" ends the flags
 			break
 		}
 		if !slices.Contains(strings.Fields(v.flags), flag) {
@@ -188,7 +202,8 @@ func run(ctx context.Context, s *cli.Session, name string, args []string) error 
 		}
 		given = append(given, flag)
 	}
-	if len(args) < v.least || (v.most > 0 && len(args) > v.most) {
+	tooMany := v.most > 0 && len(args) > v.most
+	if len(args) < v.least || tooMany {
 		return cli.Usagef("-%s: %d paths are the wrong number\nUsage: ozone fs -%s %s", name, len(args), name, v.usage)
 	}
 	host, err := omOf(args)

@@ -31,7 +31,7 @@ func printTail(ctx context.Context, f *files, _ flags, args []string) error {
 func (f *files) print(ctx context.Context, args []string, part func(size int64) (off, n int64)) error {
 	return f.each(ctx, args, func(found file) error {
 		if found.folder {
-			return named(found.place, errFolder)
+			return named(found.location, errFolder)
 		}
 		o, err := f.store.GetObject(ctx, found.KeyRef(), "")
 		if err != nil {
@@ -45,16 +45,17 @@ func (f *files) print(ctx context.Context, args []string, part func(size int64) 
 func get(ctx context.Context, f *files, given flags, args []string) error {
 	target := "."
 	if len(args) > 1 {
-		args, target = args[:len(args)-1], strings.TrimPrefix(args[len(args)-1], "file://")
+		target = strings.TrimPrefix(args[len(args)-1], "file://")
+		args = args[:len(args)-1]
 	}
 	info, err := os.Stat(target)
-	into := err == nil && info.IsDir()
+	targetIsFolder := err == nil && info.IsDir()
 	return f.eachSource(ctx, args, func(found file, several bool) error {
-		if several && !into {
+		if several && !targetIsFolder {
 			return named(target, errNotFound)
 		}
 		to := target
-		if into {
+		if targetIsFolder {
 			if !filepath.IsLocal(found.base()) {
 				return outside(found, target)
 			}
@@ -69,14 +70,15 @@ func get(ctx context.Context, f *files, given flags, args []string) error {
 
 // outside returns the error for a key like "a/../b", which is outside of the folder.
 func outside(entry file, folder string) error {
-	return fmt.Errorf("`%s' would be a file outside of %s", entry.place, folder)
+	return fmt.Errorf("`%s' would be a file outside of %s", entry.location, folder)
 }
 
 func (f *files) fetchFolder(ctx context.Context, folder file, to string, force bool) error {
 	if err := os.MkdirAll(to, 0o777); err != nil {
 		return err
 	}
-	fetched := map[string]bool{} // the keys a/b and a//b have the same file
+	// The keys a/b and a//b have the same local file. Even with -f, one must not overwrite the other.
+	fetched := map[string]bool{}
 	return f.walk(ctx, folder, func(entry file) error {
 		name := strings.TrimPrefix(entry.String(), folder.String())
 		if !filepath.IsLocal(filepath.FromSlash(path.Join(".", name))) {
@@ -98,5 +100,5 @@ func (f *files) fetch(ctx context.Context, from file, to string, force bool) err
 	if errors.Is(err, cli.FileExists) {
 		return named(to, errExists)
 	}
-	return missing(from.place, err)
+	return missing(from.location, err)
 }

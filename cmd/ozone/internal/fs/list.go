@@ -33,14 +33,15 @@ func list(ctx context.Context, f *files, given flags, args []string) error {
 	})
 }
 
+// listFolder prints the entries of a folder: with -R also those of its subfolders, with -C only their paths.
 func (f *files) listFolder(ctx context.Context, folder file, given flags) error {
 	var entries []file // Hadoop shows their number first
-	err := f.list(ctx, folder.place, func(entry file) error {
+	err := f.list(ctx, folder.location, func(entry file) error {
 		entries = append(entries, entry)
 		return nil
 	})
 	if err != nil {
-		return missing(folder.place, err)
+		return missing(folder.location, err)
 	}
 	if len(entries) > 0 && !given.has("R", "C") {
 		err = f.session.Printf("Found %d items\n", len(entries))
@@ -49,16 +50,19 @@ func (f *files) listFolder(ctx context.Context, folder file, given flags) error 
 		if err == nil {
 			err = f.show(entry, given)
 		}
-		if err == nil && entry.folder && given.has("R") {
+		descends := entry.folder && given.has("R")
+		if err == nil && descends {
 			err = f.listFolder(ctx, entry, given)
 		}
 	}
 	return err
 }
 
+// show prints a line of "hadoop fs -ls", or with -C only the path. Keys have neither a mode nor a group, so the mode
+// is fixed, and the owner stands for the group too.
 func (f *files) show(entry file, given flags) error {
 	if given.has("C") {
-		return f.session.Printf("%s\n", entry.place)
+		return f.session.Printf("%s\n", entry.location)
 	}
 	mode := "-rw-rw-rw-"
 	replicas := fmt.Sprint(entry.replicas)
@@ -72,23 +76,25 @@ func (f *files) show(entry file, given flags) error {
 		modified = time.Unix(0, 0)
 	}
 	return f.session.Printf("%s %3s %s %s %10s %s %s\n", mode, replicas, owner, owner, given.bytesOf(entry.size),
-		modified.Local().Format("2006-01-02 15:04"), entry.place)
+		modified.Local().Format("2006-01-02 15:04"), entry.location)
 }
 
+// diskUsage prints the size of each entry of a folder, without and with replicas; with -s, of the folder as a whole.
 func diskUsage(ctx context.Context, f *files, given flags, args []string) error {
 	show := func(entry file) error {
 		var size, stored int64
 		err := f.walk(ctx, entry, func(e file) error {
-			size, stored = size+e.size, stored+e.size*int64(e.replicas)
+			size += e.size
+			stored += e.size * int64(e.replicas)
 			return nil
 		})
-		return f.session.Done(err, "%s  %s  %s\n", given.bytesOf(size), given.bytesOf(stored), entry.place)
+		return f.session.Done(err, "%s  %s  %s\n", given.bytesOf(size), given.bytesOf(stored), entry.location)
 	}
 	return f.each(ctx, args, func(found file) error {
 		if !found.folder || given.has("s") {
 			return show(found)
 		}
-		return f.list(ctx, found.place, show)
+		return f.list(ctx, found.location, show)
 	})
 }
 
@@ -102,12 +108,12 @@ func count(ctx context.Context, f *files, given flags, args []string) error {
 			if e.folder {
 				folders++
 			} else {
-				plain = plain + 1
-				size = size + e.size
+				plain++
+				size += e.size
 			}
 			return nil
 		})
-		return f.session.Done(err, "%12d %12d %18s %s\n", folders, plain, given.bytesOf(size), found.place)
+		return f.session.Done(err, "%12d %12d %18s %s\n", folders, plain, given.bytesOf(size), found.location)
 	})
 }
 
@@ -160,10 +166,11 @@ func test(ctx context.Context, f *files, given flags, args []string) error {
 		}
 		return err
 	}
-	no := (given.has("d") && !found.folder) || (given.has("f") && found.folder) ||
-		(given.has("s") && found.size == 0) || (given.has("z") && found.size > 0)
-	if no {
-		return cli.ExitCode(1)
+	results := map[string]bool{"d": found.folder, "f": !found.folder, "s": found.size > 0, "z": found.size == 0}
+	for flag, passes := range results {
+		if given.has(flag) && !passes {
+			return cli.ExitCode(1)
+		}
 	}
 	return nil
 }
@@ -171,8 +178,8 @@ func test(ctx context.Context, f *files, given flags, args []string) error {
 func checksum(ctx context.Context, f *files, _ flags, args []string) error {
 	return f.each(ctx, args, func(found file) error {
 		if found.folder {
-			return named(found.place, errFolder)
+			return named(found.location, errFolder)
 		}
-		return f.session.Printf("%s\tETag\t%s\n", found.place, found.etag)
+		return f.session.Printf("%s\tETag\t%s\n", found.location, found.etag)
 	})
 }

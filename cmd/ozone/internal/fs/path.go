@@ -9,28 +9,29 @@ import (
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 )
 
-// place is a path in the store: the root, a volume, a bucket, or something in a bucket.
-type place struct {
+// location is a path in the store: the root, a volume, a bucket, or something in a bucket.
+type location struct {
 	cli.URI
 	root     string // scheme and authority as they were given, "" if there were none
 	inBucket bool   // the root is a bucket (o3fs)
 }
 
-// parse parses a path of one of the three forms.
-func parse(arg string) (place, error) {
+// parse parses a path such as /volume/bucket/key, ofs://om/volume/bucket/key, s3://bucket/key or
+// o3fs://bucket.volume[.om]/key.
+func parse(arg string) (location, error) {
 	scheme, rest, ok := strings.Cut(arg, "://")
 	if !ok || strings.Contains(scheme, "/") {
-		return place{}.at(arg), nil
+		return location{}.at(arg), nil
 	}
 	authority, rest, _ := strings.Cut(rest, "/")
-	p := place{root: scheme + "://" + authority}
+	p := location{root: scheme + "://" + authority}
 	switch scheme {
 	case "ofs", "o3":
 		p.Host = authority
 		return p.at(rest), nil
 	case "s3", "s3a":
 		if authority == "" {
-			return place{}, fmt.Errorf("%s: expected s3://bucket/path", arg)
+			return location{}, fmt.Errorf("%s: expected s3://bucket/path", arg)
 		}
 		p.inBucket = true
 		p.Volume = cli.S3Volume
@@ -40,7 +41,7 @@ func parse(arg string) (place, error) {
 	case "o3fs":
 		parts := strings.SplitN(authority, ".", 3)
 		if len(parts) < 2 {
-			return place{}, fmt.Errorf("%s: expected o3fs://bucket.volume/path", arg)
+			return location{}, fmt.Errorf("%s: expected o3fs://bucket.volume/path", arg)
 		}
 		if len(parts) == 3 {
 			p.Host = parts[2]
@@ -51,14 +52,15 @@ func parse(arg string) (place, error) {
 		p.Key = strings.TrimPrefix(path.Clean("/"+rest), "/")
 		return p, nil
 	}
-	return place{}, fmt.Errorf("%s: unknown scheme; use /volume/bucket/path, s3://, ofs:// or o3fs://", arg)
+	return location{}, fmt.Errorf("%s: unknown scheme; use /volume/bucket/path, s3://, ofs:// or o3fs://", arg)
 }
 
 // omOf returns the om that the paths name, "" if none does. A command works with only one.
 func omOf(args []string) (host string, err error) {
 	for _, arg := range args {
 		p, _ := parse(arg) // the verb reports an invalid path
-		if host = cmp.Or(host, p.Host); p.Host != "" && p.Host != host {
+		host = cmp.Or(host, p.Host)
+		if p.Host != "" && p.Host != host {
 			return "", cli.Usagef(
 				"the paths name different metadata servers, %s and %s; use one command for each", host, p.Host)
 		}
@@ -66,26 +68,28 @@ func omOf(args []string) (host string, err error) {
 	return host, nil
 }
 
-// at returns the place of an absolute path below the root.
-func (p place) at(name string) place {
+// at returns the location of an absolute path below the root.
+func (p location) at(name string) location {
 	name = strings.TrimPrefix(path.Clean("/"+name), "/")
 	p.Volume, name, _ = strings.Cut(name, "/")
 	p.Bucket, p.Key, _ = strings.Cut(name, "/")
 	return p
 }
 
-// withKeyOf returns the place with the key as the argument spells it, apart from slashes at the end.
-func (p place) withKeyOf(arg string) place {
+// withKeyOf returns the location with the key as the argument spells it, apart from slashes at the end.
+// For /vol/bucket/a//b that is a//b, where parse has a/b.
+func (p location) withKeyOf(arg string) location {
 	bucket := p
 	bucket.Key = ""
-	if key, ok := strings.CutPrefix(arg, strings.TrimSuffix(bucket.String(), "/")+"/"); ok && p.Key != "" {
+	beforeKey := strings.TrimSuffix(bucket.String(), "/") + "/"
+	if key, ok := strings.CutPrefix(arg, beforeKey); ok && p.Key != "" {
 		p.Key = strings.TrimRight(key, "/")
 	}
 	return p
 }
 
-// child returns the place of something in this folder.
-func (p place) child(name string) place {
+// child returns the location of something in this folder.
+func (p location) child(name string) location {
 	switch {
 	case p.Volume == "":
 		p.Volume = name
@@ -100,8 +104,8 @@ func (p place) child(name string) place {
 	return p
 }
 
-// parent returns the folder that contains this place.
-func (p place) parent() place {
+// parent returns the folder that contains this location.
+func (p location) parent() location {
 	switch {
 	case p.Key != "":
 		p.Key = strings.TrimPrefix(path.Dir("/"+p.Key), "/")
@@ -113,7 +117,7 @@ func (p place) parent() place {
 	return p
 }
 
-func (p place) String() string {
+func (p location) String() string {
 	if p.inBucket {
 		return p.root + "/" + p.Key
 	}
@@ -127,7 +131,7 @@ func (p place) String() string {
 }
 
 // base returns the last part of the path.
-func (p place) base() string {
+func (p location) base() string {
 	return cmp.Or(p.Key[strings.LastIndexByte(p.Key, '/')+1:], p.Bucket, p.Volume, "/")
 }
 

@@ -13,17 +13,20 @@ import (
 )
 
 func makeFolders(ctx context.Context, f *files, given flags, args []string) error {
-	return f.eachPlace(args, func(p place) error { return f.makeFolder(ctx, p, given.has("p")) })
+	return f.eachLocation(args, func(p location) error { return f.makeFolder(ctx, p, given.has("p")) })
 }
 
-// makeFolder creates a volume, a bucket, or the empty key of a folder.
-func (f *files) makeFolder(ctx context.Context, p place, parents bool) error {
+// makeFolder creates a volume, a bucket, or the empty key of a folder. With parents, as in "mkdir -p", it also creates
+// the folders above, and accepts a folder that exists.
+func (f *files) makeFolder(ctx context.Context, p location, parents bool) error {
 	found, err := f.stat(ctx, p)
 	switch {
 	case err == nil && !parents:
 		return named(p, errExists)
 	case err == nil && !found.folder:
 		return named(p, errNoFolder)
+	case err == nil:
+		return nil
 	case !errors.Is(err, errNotFound):
 		return err
 	}
@@ -51,20 +54,21 @@ func (f *files) makeFolder(ctx context.Context, p place, parents bool) error {
 	return cli.PutKey(ctx, f.store, ref, strings.NewReader(""), client.PutOptions{})
 }
 
-// target returns the place of the copy of a file: in `to` if that is a folder or ends with a slash, else
+// target returns the location of the copy of a file: in `to` if that is a folder or ends with a slash, else
 // `to` itself.
-func (f *files) target(ctx context.Context, to, name string, many bool) (place, error) {
+func (f *files) target(ctx context.Context, to, name string, many bool) (location, error) {
 	p, err := parse(to)
 	if err != nil {
 		return p, err
 	}
 	found, err := f.stat(ctx, p)
+	isFolder := err == nil && found.folder
 	switch {
-	case (err == nil && found.folder) || strings.HasSuffix(to, "/"):
+	case isFolder || strings.HasSuffix(to, "/"):
 		p = p.child(name)
 	case err != nil && !errors.Is(err, errNotFound):
 		return p, err
-	case many:
+	case many: // several files need a folder
 		return p, named(p, errNotFound)
 	}
 	if p.Key == "" {
@@ -73,8 +77,8 @@ func (f *files) target(ctx context.Context, to, name string, many bool) (place, 
 	return p, nil
 }
 
-// free returns an error if there is something at a place.
-func (f *files) free(ctx context.Context, p place) error {
+// checkAbsent returns an error if there is something at a location.
+func (f *files) checkAbsent(ctx context.Context, p location) error {
 	_, err := f.stat(ctx, p)
 	if err == nil {
 		return named(p, errExists)
@@ -96,7 +100,7 @@ func put(ctx context.Context, f *files, given flags, args []string) error {
 		}
 		p, err := f.target(ctx, to, filepath.Base(absolute), len(sources) > 1)
 		if err == nil && !given.has("f") {
-			err = f.free(ctx, p)
+			err = f.checkAbsent(ctx, p)
 		}
 		if err == nil {
 			err = f.storeAll(ctx, source, p)
@@ -109,8 +113,10 @@ func put(ctx context.Context, f *files, given flags, args []string) error {
 }
 
 // storeAll stores a file, or everything in a folder.
-func (f *files) storeAll(ctx context.Context, source string, p place) error {
-	if info, err := os.Stat(source); source == "-" || err != nil || !info.IsDir() {
+func (f *files) storeAll(ctx context.Context, source string, p location) error {
+	info, err := os.Stat(source)
+	isFolder := err == nil && info.IsDir()
+	if source == "-" || !isFolder {
 		return f.storeFile(ctx, source, p)
 	}
 	return filepath.WalkDir(source, func(name string, e iofs.DirEntry, err error) error {
@@ -132,7 +138,7 @@ func (f *files) storeAll(ctx context.Context, source string, p place) error {
 	})
 }
 
-func (f *files) storeFile(ctx context.Context, source string, p place) error {
+func (f *files) storeFile(ctx context.Context, source string, p location) error {
 	err := cli.StoreFile(ctx, f.session, f.store, source, p.KeyRef(), client.PutOptions{})
 	if errors.Is(err, cli.FileNotFound) {
 		return named(source, errNotFound)
@@ -141,11 +147,11 @@ func (f *files) storeFile(ctx context.Context, source string, p place) error {
 }
 
 func touch(ctx context.Context, f *files, given flags, args []string) error {
-	return f.eachPlace(args, func(p place) error {
+	return f.eachLocation(args, func(p location) error {
 		if _, err := f.stat(ctx, p); !errors.Is(err, errNotFound) {
 			return err // an existing key keeps its date, which is that of its bytes
 		}
-		if given.has("c") {
+		if given.has("c") { // -c: do not create
 			return nil
 		}
 		return missing(p, cli.PutKey(ctx, f.store, p.KeyRef(), strings.NewReader(""), client.PutOptions{}))

@@ -17,7 +17,7 @@ func (f *files) keysOf(ctx context.Context, from file) (names []string, prefix s
 		return []string{from.Key}, from.Key, nil
 	}
 	prefix = from.Key + "/"
-	err = f.keys(ctx, from.place, prefix, "", func(name string, _ *client.ObjectInfo) error {
+	err = f.keys(ctx, from.location, prefix, "", func(name string, _ *client.ObjectInfo) error {
 		names = append(names, name)
 		return nil
 	})
@@ -27,7 +27,8 @@ func (f *files) keysOf(ctx context.Context, from file) (names []string, prefix s
 func remove(ctx context.Context, f *files, given flags, args []string) error {
 	for _, arg := range args {
 		found, err := f.expand(ctx, arg)
-		if err != nil && !(given.has("f") && errors.Is(err, errNotFound)) {
+		isIgnored := given.has("f") && errors.Is(err, errNotFound)
+		if err != nil && !isIgnored {
 			f.failed(err)
 		}
 		if len(found) > 0 && isRespelled(arg, found[0]) {
@@ -39,7 +40,7 @@ func remove(ctx context.Context, f *files, given flags, args []string) error {
 				f.failed(err)
 				continue
 			}
-			if err := f.session.Printf("Deleted %s\n", entry.place); err != nil {
+			if err := f.session.Printf("Deleted %s\n", entry.location); err != nil {
 				return err
 			}
 		}
@@ -62,12 +63,12 @@ func (f *files) remove(ctx context.Context, entry file, given flags) error {
 	case entry.Volume == "":
 		return errors.New("the root cannot be deleted")
 	case entry.Bucket == "":
-		return fmt.Errorf(`%s is a volume; use "ozone sh volume delete -r %s"`, entry.place, entry.Volume)
+		return fmt.Errorf(`%s is a volume; use "ozone sh volume delete -r %s"`, entry.location, entry.Volume)
 	case entry.Key == "":
 		return fmt.Errorf(`%s is a bucket; use "ozone sh bucket delete -r %s/%s"`,
-			entry.place, entry.Volume, entry.Bucket)
+			entry.location, entry.Volume, entry.Bucket)
 	case entry.folder && !given.has("r", "R"):
-		return named(entry.place, errFolder)
+		return named(entry.location, errFolder)
 	}
 	names, _, err := f.keysOf(ctx, entry)
 	if err != nil {
@@ -78,7 +79,7 @@ func (f *files) remove(ctx context.Context, entry file, given flags) error {
 		var answer string
 		_, _ = fmt.Fscanln(f.session.In, &answer) // no answer means no
 		if !strings.EqualFold(answer, "y") && !strings.EqualFold(answer, "yes") {
-			return named(entry.place, errAborted)
+			return named(entry.location, errAborted)
 		}
 	}
 	return f.deleteKeys(ctx, entry.BucketRef(), names)
@@ -104,17 +105,19 @@ func (f *files) deleteKeys(ctx context.Context, ref client.BucketRef, names []st
 func removeFolders(ctx context.Context, f *files, given flags, args []string) error {
 	return f.each(ctx, args, func(found file) error {
 		if !found.folder || found.Key == "" {
-			return named(found.place, errNoFolder)
+			return named(found.location, errNoFolder)
 		}
 		names, prefix, err := f.keysOf(ctx, found)
 		if err != nil {
 			return err
 		}
-		if len(names) > 1 || (len(names) == 1 && names[0] != prefix) {
+		// The key that equals the prefix is the folder itself.
+		hasEntries := slices.ContainsFunc(names, func(name string) bool { return name != prefix })
+		if hasEntries {
 			if given.has("ignore-fail-on-non-empty") {
 				return nil
 			}
-			return named(found.place, errNotEmpty)
+			return named(found.location, errNotEmpty)
 		}
 		return f.deleteKeys(ctx, found.BucketRef(), names)
 	})

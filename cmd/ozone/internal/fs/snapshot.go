@@ -12,7 +12,7 @@ import (
 const errNoBucket = problem("Only buckets have snapshots")
 
 // onBucket returns the verb that calls do with the bucket at the first path, and with the names that follow.
-func onBucket(do func(context.Context, *files, place, []string) error) func(context.Context, *files, flags,
+func onBucket(do func(context.Context, *files, location, []string) error) func(context.Context, *files, flags,
 	[]string) error {
 	return func(ctx context.Context, f *files, _ flags, args []string) error {
 		bucket := args[0]
@@ -30,16 +30,16 @@ func onBucket(do func(context.Context, *files, place, []string) error) func(cont
 	}
 }
 
-func createSnapshot(ctx context.Context, f *files, p place, names []string) error {
+func createSnapshot(ctx context.Context, f *files, p location, names []string) error {
 	name := strings.Join(names, "")
 	made, err := f.store.CreateSnapshot(ctx, p.BucketRef(), name, client.PointInTime{})
 	return f.session.Done(err, "Created snapshot %s\n", p.child(snapshotpath.Root+made.Name))
 }
 
-func renameSnapshot(ctx context.Context, f *files, p place, names []string) error {
+func renameSnapshot(ctx context.Context, f *files, p location, names []string) error {
 	return f.store.RenameSnapshot(ctx, p.BucketRef(), names[0], names[1])
 }
 
-func deleteSnapshot(ctx context.Context, f *files, p place, names []string) error {
+func deleteSnapshot(ctx context.Context, f *files, p location, names []string) error {
 	return f.store.DeleteSnapshot(ctx, p.BucketRef(), names[0])
 }
