@@ -44,8 +44,9 @@ const healthTimeout = 4 * time.Second
 // Healthcheck returns 0 if the server in this container can serve requests, or if it is not meant to have one, else 1.
 func Healthcheck(ctx context.Context) int {
 	cmdline, _ := os.ReadFile("/proc/1/cmdline") // without it, the server uses its usual port
-	first := words(string(cmdline))
-	for _, arg := range first[:min(2, len(first))] {
+	mainArgs := words(string(cmdline))
+	// The separate servers have their own health checks. Their name is the first or second word: "om" or "ozone om".
+	for _, arg := range mainArgs[:min(2, len(mainArgs))] {
 		if name := filepath.Base(arg); slices.Contains(servers, name) {
 			start([]string{name, "healthcheck"}) // returns only if it fails
 			return 1
@@ -59,8 +60,9 @@ func Healthcheck(ctx context.Context) int {
 		}
 	}
 	// A server that has no writable folder for its announcement is found by its arguments.
-	address := "localhost:" + port(first, os.Getenv)
-	if ready(ctx, "http://"+address) || ready(ctx, "https://"+address) || onlyClients(os.DirFS("/")) {
+	address := "localhost:" + port(mainArgs, os.Getenv)
+	isReady := ready(ctx, "http://"+address) || ready(ctx, "https://"+address)
+	if isReady || onlyClients(os.DirFS("/")) {
 		return 0
 	}
 	return 1
@@ -77,7 +79,10 @@ func onlyClients(root fs.FS) bool {
 	processes, _ := fs.Glob(root, "proc/[0-9]*/cmdline") // the pattern is valid
 	server := regexp.MustCompile(`\b(server|local.run|om|datanode|s3g)\b`)
 	data, _ := fs.Glob(root, "data/[^.]*") // the image itself has a hidden file there
-	return len(processes) > 0 && len(data) == 0 && !slices.ContainsFunc(processes, func(name string) bool {
+	if len(processes) == 0 || len(data) > 0 {
+		return false
+	}
+	return !slices.ContainsFunc(processes, func(name string) bool {
 		cmdline, _ := fs.ReadFile(root, name) // the process may have ended
 		return server.Match(cmdline)
 	})
@@ -114,5 +119,5 @@ func start(command []string) int {
 		err = syscall.Exec(path, command, os.Environ())
 	}
 	fmt.Fprintln(os.Stderr, err)
-	return 127
+	return 127 // as a shell does for a missing program
 }

@@ -33,13 +33,10 @@ func Run(name string, args []string) (code int, ok bool) {
 	}
 	f := pflag.NewFlagSet(name, pflag.ContinueOnError)
 	run := define(f)
-	switch {
-	case !f.HasFlags(): // so -1 is a number
-		args = append([]string{"--"}, args...)
-	case name == "tar" && len(args) > 0 && !strings.HasPrefix(args[0], "-"): // as in "tar cf"
-		args = append([]string{"-" + args[0]}, args[1:]...)
-	case (name == "head" || name == "tail") && len(args) > 0 && isNegative(args[0]):
-		args = append([]string{"-n", args[0][1:]}, args[1:]...)
+	if f.HasFlags() {
+		args = withStandardOptions(name, args)
+	} else {
+		args = append([]string{"--"}, args...) // so that -1 in "seq 3 -1 1" is a number
 	}
 	err := f.Parse(args)
 	if err == nil {
@@ -52,4 +49,25 @@ func Run(name string, args []string) (code int, ok bool) {
 	return 1, true
 }
 
-func isNegative(s string) bool { return len(s) > 1 && s[0] == '-' && s[1] >= '0' && s[1] <= '9' }
+// withStandardOptions rewrites the traditional forms that pflag cannot parse: "tar cf" and "head -5".
+func withStandardOptions(name string, args []string) []string {
+	if len(args) == 0 {
+		return args
+	}
+	first := args[0]
+	countsLines := name == "head" || name == "tail"
+	switch {
+	case name == "tar" && !strings.HasPrefix(first, "-"):
+		return append([]string{"-" + first}, args[1:]...)
+	case countsLines && isNegative(first):
+		return append([]string{"-n", strings.TrimPrefix(first, "-")}, args[1:]...)
+	}
+	return args
+}
+
+func isNegative(s string) bool {
+	if len(s) < 2 || s[0] != '-' {
+		return false
+	}
+	return '0' <= s[1] && s[1] <= '9'
+}

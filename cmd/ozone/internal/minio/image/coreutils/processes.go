@@ -24,7 +24,7 @@ const (
 )
 
 func env(f *pflag.FlagSet) func([]string) error {
-	f.SetInterspersed(false)
+	f.SetInterspersed(false) // options after the name of the program are its own
 	unset := f.StringArrayP("unset", "u", nil, "")
 	return func(args []string) (err error) {
 		for _, name := range *unset {
@@ -43,7 +43,7 @@ func env(f *pflag.FlagSet) func([]string) error {
 		}
 		path, err := exec.LookPath(args[0])
 		if err == nil {
-			err = syscall.Exec(path, args, os.Environ())
+			err = syscall.Exec(path, args, os.Environ()) // returns only if it fails
 		}
 		fmt.Fprintln(os.Stderr, "env:", err)
 		return notFound
@@ -69,7 +69,7 @@ func timeout(*pflag.FlagSet) func([]string) error {
 		switch err := cmd.Run(); {
 		case ctx.Err() != nil:
 			return timedOut
-		case cmd.ProcessState == nil:
+		case cmd.ProcessState == nil: // the program has not started
 			fmt.Fprintln(os.Stderr, "timeout:", err)
 			return notFound
 		}
@@ -95,9 +95,11 @@ const forever = 100 * 365 * 24 * time.Hour
 // parseDuration parses a number of seconds, or a number with the unit s, m, h or d, or "infinity".
 func parseDuration(s string) (time.Duration, error) {
 	number := strings.TrimRight(s, "smhd")
-	unit := map[string]float64{"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400}[s[len(number):]]
-	n, err := strconv.ParseFloat(number, 64)
-	if err != nil || unit == 0 || n < 0 {
+	secondsPerUnit := map[string]float64{"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400}
+	unit, isUnit := secondsPerUnit[strings.TrimPrefix(s, number)]
+	n, err := strconv.ParseFloat(number, 64) // also reads "infinity"
+	isWellFormed := err == nil && isUnit
+	if !isWellFormed || n < 0 {
 		return 0, fmt.Errorf("invalid time interval %q", s)
 	}
 	return time.Duration(min(n*unit, forever.Seconds()) * float64(time.Second)), nil
@@ -125,8 +127,9 @@ func chown(f *pflag.FlagSet) func([]string) error {
 			return errUsage
 		}
 		user, group, _ := strings.Cut(strings.ReplaceAll(args[0], "root", "0"), ":")
-		uid, invalidUser := strconv.Atoi(cmp.Or(user, "-1"))
-		gid, invalidGroup := strconv.Atoi(cmp.Or(group, "-1"))
+		const unchanged = "-1" // for os.Chown
+		uid, invalidUser := strconv.Atoi(cmp.Or(user, unchanged))
+		gid, invalidGroup := strconv.Atoi(cmp.Or(group, unchanged))
 		if invalidUser != nil || invalidGroup != nil {
 			return fmt.Errorf("%q: use the numbers of the user and the group", args[0])
 		}

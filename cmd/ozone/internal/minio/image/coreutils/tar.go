@@ -24,12 +24,18 @@ func tarArchive(f *pflag.FlagSet) func([]string) error {
 	f.BoolP("touch", "m", false, "") // times are never restored
 	f.BoolP("verbose", "v", false, "")
 	return func(paths []string) error {
-		switch {
-		case *create && !*extract && !*list && len(paths) > 0:
+		if *create {
+			reads := *extract || *list
+			if reads || len(paths) == 0 {
+				return errUsage
+			}
 			return withArchive(*name, os.Stdout, os.Create, func(to *os.File) error { return pack(to, *dir, paths) })
-		case *create || *extract == *list || len(paths) > 0:
+		}
+		hasOneMode := *extract != *list
+		if !hasOneMode || len(paths) > 0 { // only whole archives can be read
 			return errUsage
-		case *list:
+		}
+		if *list {
 			return withArchive(*name, os.Stdin, os.Open, func(from *os.File) error { return tarutil.ListArchive(from) })
 		}
 		return withArchive(*name, os.Stdin, os.Open, func(from *os.File) error { return unpack(from, *dir) })
@@ -62,7 +68,7 @@ func pack(to io.Writer, dir string, paths []string) error {
 
 func unpack(from io.Reader, dir string) error {
 	dir = cmp.Or(dir, ".")
-	var failure error
+	var failure error                          // a filter cannot return an error, but only skip the entry
 	createParent := func(h *tar.Header) bool { // an archive need not have entries for its folders
 		if !filepath.IsLocal(h.Name) {
 			failure = fmt.Errorf("%s is outside of %s", h.Name, dir)

@@ -74,16 +74,21 @@ func tail(f *pflag.FlagSet) func([]string) error {
 	return withInput(func(in *bufio.Reader) error {
 		n, invalid := strconv.Atoi(strings.TrimPrefix(*count, "-"))
 		text, err := io.ReadAll(in)
+		if err := cmp.Or(invalid, err); err != nil {
+			return err
+		}
 		lines := slices.Collect(bytes.Lines(text))
 		first := len(lines) - n
-		if strings.HasPrefix(*count, "+") {
+		if strings.HasPrefix(*count, "+") { // "-n +3" begins with the third line
 			first = n - 1
 		}
-		if err = cmp.Or(invalid, err); err == nil {
-			_, err = os.Stdout.Write(bytes.Join(lines[min(max(first, 0), len(lines)):], nil))
-		}
-		for ; err == nil && *follow && f.NArg() > 0; time.Sleep(time.Second) {
+		first = min(max(first, 0), len(lines))
+		_, err = os.Stdout.Write(bytes.Join(lines[first:], nil))
+
+		followsFile := *follow && f.NArg() > 0
+		for followsFile && err == nil {
 			_, err = io.Copy(os.Stdout, in)
+			time.Sleep(time.Second)
 		}
 		return err
 	})
@@ -94,16 +99,19 @@ func cut(f *pflag.FlagSet) func([]string) error {
 	fields := f.StringP("fields", "f", "", "")
 	characters := f.StringP("characters", "c", "", "")
 	return withLines(func(lines []string) ([]string, error) {
-		selected, err := parseRanges(*fields + *characters)
+		selected, err := parseRanges(*fields + *characters) // only one of the two is given
 		if *characters != "" {
-			*delimiter = ""
+			*delimiter = "" // splits after each character
 		}
 		for i, line := range lines {
 			if strings.Contains(line, *delimiter) { // other lines stay as they are
-				n := 0
-				parts := strings.Split(line, *delimiter)
-				parts = slices.DeleteFunc(parts, func(string) bool { n++; return !selected(n) })
-				lines[i] = strings.Join(parts, *delimiter)
+				var kept []string
+				for j, part := range strings.Split(line, *delimiter) {
+					if selected(j + 1) { // cut counts from 1
+						kept = append(kept, part)
+					}
+				}
+				lines[i] = strings.Join(kept, *delimiter)
 			}
 		}
 		return lines, err
@@ -144,6 +152,7 @@ func sortLines(f *pflag.FlagSet) func([]string) error {
 			compare = func(a, b string) int { return cmp.Compare(number(a), number(b)) }
 		}
 		if *unique {
+			// The sort is stable so that, of lines with the same number, the first in the input stays.
 			slices.SortStableFunc(lines, compare)
 			lines = slices.CompactFunc(lines, func(a, b string) bool { return compare(a, b) == 0 })
 		}
@@ -201,7 +210,12 @@ func tr(f *pflag.FlagSet) func([]string) error {
 	others := f.BoolP("complement", "c", false, "")
 	squeezes := f.BoolP("squeeze-repeats", "s", false, "")
 	return func(sets []string) error {
-		if len(sets) == 0 || len(sets) > 2 || sets[len(sets)-1] == "" || (len(sets) == 1 && !*deletes && !*squeezes) {
+		minSets := 2
+		if *deletes || *squeezes {
+			minSets = 1
+		}
+		isWrongCount := len(sets) < minSets || len(sets) > 2
+		if isWrongCount || sets[len(sets)-1] == "" {
 			return errUsage
 		}
 		from := expandSet(sets[0])
@@ -219,9 +233,11 @@ func tr(f *pflag.FlagSet) func([]string) error {
 			if i := bytes.LastIndexByte(from, c); i >= 0 && *deletes {
 				continue
 			} else if i >= 0 {
-				c = to[min(i, len(to)-1)]
+				c = to[min(i, len(to)-1)] // a shorter second set is padded with its last byte
 			}
-			if repeated := int(c) == last; !*squeezes || !repeated || !slices.Contains(to, c) {
+			maySqueeze := *squeezes && int(c) == last
+			isSqueezed := maySqueeze && slices.Contains(to, c)
+			if !isSqueezed {
 				_ = out.WriteByte(c) // Flush returns the error
 			}
 			last = int(c)
@@ -233,10 +249,14 @@ func tr(f *pflag.FlagSet) func([]string) error {
 // expandSet returns the bytes of a set of tr, which may have escapes, ranges, and classes such as [:upper:].
 func expandSet(set string) (all []byte) {
 	set = strings.NewReplacer(`\\`, `\`, `\n`, "\n", `\r`, "\r", `\t`, "\t", `\0`, "\x00").Replace(set)
-	for _, item := range regexp.MustCompile(`(?s)\[:[a-z]+:\]|.-.|.`).FindAllString(set, -1) {
-		if class, err := regexp.Compile("[" + item + "]"); strings.HasPrefix(item, "[:") && err == nil {
+	classRangeOrCharacter := regexp.MustCompile(`(?s)\[:[a-z]+:\]|.-.|.`)
+	for _, item := range classRangeOrCharacter.FindAllString(set, -1) {
+		class, err := regexp.Compile("[" + item + "]") // regexp has the same classes, as [[:upper:]]
+		isClass := strings.HasPrefix(item, "[:") && err == nil
+		isRange := len(item) == len("a-z") && item[1] == '-'
+		if isClass {
 			all = append(all, matching(func(c byte) bool { return class.Match([]byte{c}) })...)
-		} else if len(item) == 3 && item[1] == '-' {
+		} else if isRange {
 			all = append(all, matching(func(c byte) bool { return item[0] <= c && c <= item[2] })...)
 		} else {
 			all = append(all, item...)

@@ -26,6 +26,7 @@ func prints(least, most int, line func(args []string) (string, error)) func([]st
 			return errUsage
 		}
 		text, err := line(args)
+		// An exit code comes with a result: expr prints 0, and exits with 1.
 		if _, isCode := errors.AsType[exitCode](err); err == nil || isCode {
 			fmt.Println(text)
 		}
@@ -93,7 +94,11 @@ func date(f *pflag.FlagSet) func([]string) error {
 		if *utc {
 			now = now.UTC()
 		}
-		format, ok := strings.CutPrefix(append(args, "+%a %b %e %T %Z %Y")[0], "+")
+		format := "+%a %b %e %T %Z %Y"
+		if len(args) > 0 {
+			format = args[0]
+		}
+		format, ok := strings.CutPrefix(format, "+")
 		if !ok {
 			return "", errUsage
 		}
@@ -131,7 +136,7 @@ func expr(*pflag.FlagSet) func([]string) error {
 		}
 		n, err := expand.Arithm(&expand.Config{}, parsed)
 		if err == nil && n == 0 {
-			err = exitCode(1)
+			err = exitCode(1) // as POSIX demands for the result 0
 		}
 		return strconv.Itoa(n), err
 	})
@@ -150,7 +155,8 @@ func seq(*pflag.FlagSet) func([]string) error {
 		if err != nil || step == 0 {
 			return errUsage
 		}
-		for n := first; err == nil && (last-n)*step >= 0; n += step {
+		isBeyondLast := func(n int) bool { return (last-n)*step < 0 } // step may be negative
+		for n := first; err == nil && !isBeyondLast(n); n += step {
 			_, err = fmt.Println(n)
 		}
 		return err

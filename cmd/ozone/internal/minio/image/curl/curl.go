@@ -91,10 +91,11 @@ func Main(ctx context.Context, args []string, out, errs io.Writer) int {
 		return exitUsage
 	}
 	code := 0
+	printsErrors := !o.silent || o.showError
 	for _, url := range f.Args() {
 		failed, ok := errors.AsType[failure](o.get(ctx, url, out))
-		code = failed.code
-		if ok && (!o.silent || o.showError) {
+		code = failed.code // 0 after a success; the last URL decides
+		if ok && printsErrors {
 			fmt.Fprintln(errs, failed)
 		}
 	}
@@ -105,7 +106,11 @@ func Main(ctx context.Context, args []string, out, errs io.Writer) int {
 func (o *options) get(ctx context.Context, url string, out io.Writer) error {
 	for attempt := 0; ; attempt++ {
 		retry, err := o.getOnce(ctx, url, out)
-		if err == nil || attempt >= o.retries || (!retry && !o.retryAll) || !ticks.Sleep(ctx, seconds(o.retryDelay)) {
+		if err == nil || attempt >= o.retries {
+			return err
+		}
+		mayRetry := retry || o.retryAll
+		if !mayRetry || !ticks.Sleep(ctx, seconds(o.retryDelay)) {
 			return err
 		}
 	}
@@ -125,13 +130,14 @@ func (o *options) getOnce(ctx context.Context, url string, out io.Writer) (retry
 		if o.writeOut != "" {
 			o.writeStatus(out, 0)
 		}
-		return code == exitTimeout || (code == exitUnreachable && o.retryRefused), failure{code, err}
+		retriesRefusal := code == exitUnreachable && o.retryRefused
+		return code == exitTimeout || retriesRefusal, failure{code, err}
 	}
 	defer func() { _ = resp.Body.Close() }()
 	if o.fail && resp.StatusCode >= http.StatusBadRequest {
 		o.writeStatus(out, resp.StatusCode)
-		temporary := resp.StatusCode >= 500 || resp.StatusCode == http.StatusTooManyRequests ||
-			resp.StatusCode == http.StatusRequestTimeout
+		asksForRetry := resp.StatusCode == http.StatusTooManyRequests || resp.StatusCode == http.StatusRequestTimeout
+		temporary := asksForRetry || resp.StatusCode >= http.StatusInternalServerError
 		//lint:ignore ST1005 scripts look for curl's words
 		return temporary, failure{exitStatus, fmt.Errorf("The requested URL returned error: %d", resp.StatusCode)}
 	}
@@ -148,7 +154,7 @@ func (o *options) request(ctx context.Context, url string) (*http.Request, error
 	}
 	method := o.method
 	switch {
-	case method != "":
+	case method != "": // --request takes precedence
 	case o.head:
 		method = http.MethodHead
 	case o.data != "":

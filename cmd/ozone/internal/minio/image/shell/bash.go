@@ -32,28 +32,34 @@ func open(ctx context.Context, path string, flag int, mode os.FileMode) (io.Read
 // traps holds the command that "trap" has set for the signals that stop a container.
 type traps struct{ onStop atomic.Pointer[string] }
 
-// call takes these signals out of a call of "trap", because the library knows only EXIT and ERR.
+// call rewrites "trap COMMAND SIGNAL...", because the library knows only EXIT and ERR. It removes the signals that stop
+// a container, and keeps their command in t.onStop. Other commands stay as they are.
 func (t *traps) call(_ context.Context, args []string) ([]string, error) {
 	if args[0] != "trap" || len(args) < 3 {
 		return args, nil
 	}
-	rest := slices.DeleteFunc(slices.Clone(args[2:]), func(signal string) bool {
+	command := args[1]
+	signals := args[2:]
+	rest := slices.DeleteFunc(slices.Clone(signals), func(signal string) bool {
 		return slices.Contains([]string{"TERM", "INT", "15", "2", "HUP", "QUIT"}, strings.TrimPrefix(signal, "SIG"))
 	})
-	if len(rest) < len(args)-2 {
-		t.onStop.Store(&args[1])
+	if len(rest) < len(signals) {
+		t.onStop.Store(&command)
 	}
 	if len(rest) == 0 {
-		return []string{"true"}, nil
+		return []string{"true"}, nil // nothing is left for the library to do
 	}
-	return append(args[:2:2], rest...), nil
+	return append([]string{"trap", command}, rest...), nil
 }
 
 // keepName makes $0 the name of the script also in subshells, as in $(dirname "$0"), where the library forgets it.
 func keepName(program *syntax.File) {
+	// Subshells inherit variables. So each $0 is replaced with a variable, which a new first statement sets.
 	const variable = "BASH_ARGV0"
 	for node := range syntax.Preorder(program) {
-		if p, ok := node.(*syntax.ParamExp); ok && p.Param != nil && p.Param.Value == "0" {
+		p, ok := node.(*syntax.ParamExp)
+		isParameter := ok && p.Param != nil
+		if isParameter && p.Param.Value == "0" {
 			p.Param.Value = variable
 		}
 	}

@@ -24,9 +24,10 @@ const stopTimeout = 5 * time.Minute
 
 // Exit codes, as in every shell.
 const (
-	exitFailure = 1
-	exitUsage   = 2
-	exitStopped = 143 // by SIGTERM
+	exitFailure  = 1
+	exitUsage    = 2
+	exitNotFound = 127
+	exitStopped  = 143 // by SIGTERM
 )
 
 // tools are the built-in programs that the image has links for.
@@ -56,13 +57,14 @@ func Main(ctx context.Context, args []string) int {
 	case command:
 		script = strings.NewReader(args[0])
 		if args = args[1:]; len(args) > 0 {
-			name, args = args[0], args[1:] // it becomes $0
+			name = args[0] // it becomes $0
+			args = args[1:]
 		}
 	case len(args) > 0:
 		file, err := os.Open(args[0])
 		if err != nil {
 			fmt.Fprintln(os.Stderr, "sh:", err)
-			return 127
+			return exitNotFound
 		}
 		defer func() { _ = file.Close() }()
 		script = file
@@ -74,21 +76,28 @@ func Main(ctx context.Context, args []string) int {
 	return run(ctx, script, name, slices.Concat(options, []string{"--"}, args))
 }
 
+// isOption reports whether an argument turns options on or off, as -e and +x do.
+func isOption(arg string) bool {
+	hasSign := strings.HasPrefix(arg, "-") || strings.HasPrefix(arg, "+")
+	return hasSign && len(arg) > 1
+}
+
 // parse separates the options from the rest. command: one of them is -c.
 func parse(args []string) (options []string, command bool, rest []string) {
-	for len(args) > 0 && len(args[0]) > 1 && (args[0][0] == '-' || args[0][0] == '+') {
+	for len(args) > 0 && isOption(args[0]) {
 		option := args[0]
 		args = args[1:]
 		if option == "--" {
 			break
 		}
 		command = command || strings.Contains(option, "c")
-		// A login or interactive shell is nothing special here.
-		if option = strings.NewReplacer("c", "", "l", "", "i", "").Replace(option); len(option) == 1 {
+		// Main handles -c, and a login (-l) or interactive (-i) shell is nothing special here: -lec becomes -e.
+		option = strings.NewReplacer("c", "", "l", "", "i", "").Replace(option)
+		if option == "-" || option == "+" {
 			continue
 		}
 		options = append(options, option)
-		if strings.HasSuffix(option, "o") && len(args) > 0 {
+		if strings.HasSuffix(option, "o") && len(args) > 0 { // -o has a value, as in "-eo pipefail"
 			options = append(options, args[0])
 			args = args[1:]
 		}
@@ -112,13 +121,16 @@ func run(ctx context.Context, script io.Reader, name string, params []string) in
 	}
 	code := exitCode(ctx, runner.Run(ctx, program))
 	// A signal always stops the script and its programs. The command of a trap runs after that.
-	if command := t.onStop.Load(); ctx.Err() != nil && command != nil && *command != "-" {
+	command := t.onStop.Load()
+	hasTrap := command != nil && *command != "-" // "trap - TERM" removes the trap
+	if ctx.Err() != nil && hasTrap {
 		ctx := context.WithoutCancel(ctx)
 		if program, err = syntax.NewParser().Parse(strings.NewReader(*command), "trap"); err == nil {
 			err = runner.Run(ctx, program)
 		}
-		if last := exitCode(ctx, err); runner.Exited() {
-			return last
+		trapCode := exitCode(ctx, err)
+		if runner.Exited() { // as after trap "exit 0" TERM
+			return trapCode
 		}
 	}
 	return code
