@@ -24,7 +24,7 @@ func (s *session) newAdminCommand() *cobra.Command {
 }
 
 // newDeleteCommand returns a command that deletes what its second argument names. The request carries the
-// name in a parameter, and the message done has a place for it.
+// name in a parameter, and done is the format of the confirmation, with %s for the name.
 func (s *session) newDeleteCommand(use, short, operation, parameter, done string) *cobra.Command {
 	return s.adminCommand(use, short, func(ctx context.Context, a *adminAPI, args []string) error {
 		_, err := a.send(ctx, http.MethodDelete, operation, url.Values{parameter: {args[0]}}, nil)
@@ -46,7 +46,7 @@ func (s *session) newInfoCommand() *cobra.Command {
 				}
 			}
 			var response json.RawMessage
-			err := a.get(ctx, "info", nil, false, &response)
+			err := a.get(ctx, "info", nil, plainResponse, &response)
 			if err == nil {
 				err = json.Unmarshal(response, &info)
 			}

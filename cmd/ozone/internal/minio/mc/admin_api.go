@@ -39,7 +39,13 @@ func (a *adminAPI) send(ctx context.Context, method, operation string, query url
 	return a.Send(ctx, method, operation, query, body)
 }
 
-// get reads a document into out. encrypted says whether it contains secrets.
+// Values for the parameter encrypted of get. The store encrypts responses that may contain secrets.
+const (
+	plainResponse     = false
+	encryptedResponse = true
+)
+
+// get reads a document into out.
 func (a *adminAPI) get(ctx context.Context, operation string, query url.Values, encrypted bool, out any) error {
 	response, err := a.send(ctx, http.MethodGet, operation, query, nil)
 	if err == nil && encrypted {

@@ -101,7 +101,8 @@ func (s *session) newKeyListCommand() *cobra.Command {
 			var out struct {
 				Accounts []struct{ AccessKey, AccountStatus, Name string }
 			}
-			if err := a.get(ctx, "list-service-accounts", url.Values{"user": args}, true, &out); err != nil {
+			query := url.Values{"user": args}
+			if err := a.get(ctx, "list-service-accounts", query, encryptedResponse, &out); err != nil {
 				return err
 			}
 			for _, k := range out.Accounts {
@@ -118,7 +119,8 @@ func (s *session) newKeyInfoCommand() *cobra.Command {
 	return s.adminCommand("info ALIAS ACCESSKEY", "Show an access key",
 		func(ctx context.Context, a *adminAPI, args []string) error {
 			var k struct{ ParentUser, AccountStatus, Name, Description, Policy, Expiration string }
-			if err := a.get(ctx, "info-service-account", url.Values{"accessKey": args}, true, &k); err != nil {
+			query := url.Values{"accessKey": args}
+			if err := a.get(ctx, "info-service-account", query, encryptedResponse, &k); err != nil {
 				return err
 			}
 			d := document{

@@ -41,7 +41,7 @@ func (s *session) newPolicyCommand() *cobra.Command {
 		"Removed policy `%s` successfully.\n")
 	list := s.adminCommand("list ALIAS", "List the policies", func(ctx context.Context, a *adminAPI, _ []string) error {
 		policies := map[string]json.RawMessage{}
-		err := a.get(ctx, "list-canned-policies", nil, false, &policies)
+		err := a.get(ctx, "list-canned-policies", nil, plainResponse, &policies)
 		for _, name := range slices.Sorted(maps.Keys(policies)) {
 			err = errors.Join(err, s.print(document{"policy": name}, "%s\n", name))
 		}
@@ -58,7 +58,7 @@ func (s *session) newEntitiesCommand() *cobra.Command {
 		func(ctx context.Context, a *adminAPI, _ []string) error {
 			query := url.Values{"user": users, "group": groups, "policy": policies}
 			var out api.PolicyEntities
-			if err := a.get(ctx, "idp/builtin/policy-entities", query, true, &out); err != nil {
+			if err := a.get(ctx, "idp/builtin/policy-entities", query, encryptedResponse, &out); err != nil {
 				return err
 			}
 			var text strings.Builder
@@ -81,6 +81,7 @@ func (s *session) newEntitiesCommand() *cobra.Command {
 	return cmd
 }
 
+// newAttachCommand returns the command "attach" or "detach", whichever name is.
 func (s *session) newAttachCommand(name string) *cobra.Command {
 	var user, of string
 	cmd := s.adminCommand(name+" ALIAS POLICY...", capital(name)+" policies",
@@ -101,7 +102,8 @@ func (s *session) newPolicySetCommand() *cobra.Command {
 	return s.adminCommand("set ALIAS POLICY user=NAME|group=NAME", "Replace all policies of a user or a group",
 		func(ctx context.Context, a *adminAPI, args []string) error {
 			kind, name, _ := strings.Cut(args[1], "=")
-			if name == "" || (kind != "user" && kind != "group") {
+			isKnownKind := kind == "user" || kind == "group"
+			if name == "" || !isKnownKind {
 				return fmt.Errorf("%q is neither user=NAME nor group=NAME", args[1])
 			}
 			query := url.Values{

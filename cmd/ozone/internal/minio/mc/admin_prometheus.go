@@ -19,7 +19,10 @@ func (s *session) newPrometheusCommand() *cobra.Command {
 	generate := s.adminCommand("generate ALIAS [cluster|node|bucket|resource]",
 		"Print the configuration of Prometheus for the metrics of a store",
 		func(_ context.Context, a *adminAPI, args []string) error {
-			kind := append(args, "cluster")[0]
+			kind := "cluster"
+			if len(args) > 0 {
+				kind = args[0]
+			}
 			address, err := url.Parse(a.URL)
 			if err != nil {
 				return err

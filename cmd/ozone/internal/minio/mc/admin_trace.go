@@ -49,9 +49,10 @@ func (s *session) newTraceCommand() *cobra.Command {
 				return err
 			}
 			defer func() { _ = lines.Close() }()
-			for in := json.NewDecoder(lines); ; {
+			in := json.NewDecoder(lines)
+			for {
 				var r tracedRequest
-				var text json.RawMessage
+				var text json.RawMessage // --json prints all fields, also those that tracedRequest lacks
 				err := in.Decode(&text)
 				if ctx.Err() != nil {
 					return nil
@@ -93,10 +94,13 @@ func (r *tracedRequest) format(verbose bool) string {
 	if !verbose {
 		return line
 	}
-	for mark, headers := range [...]http.Header{in.Headers, out.Headers} {
-		for _, name := range slices.Sorted(maps.Keys(headers)) {
-			line += [...]string{"> ", "< "}[mark] + name + ": " + strings.Join(headers[name], ", ") + "\n"
-		}
+	return line + formatHeaders("> ", in.Headers) + formatHeaders("< ", out.Headers) + "\n"
+}
+
+// formatHeaders returns a line for each header, which begins with mark.
+func formatHeaders(mark string, headers http.Header) (lines string) {
+	for _, name := range slices.Sorted(maps.Keys(headers)) {
+		lines += mark + name + ": " + strings.Join(headers[name], ", ") + "\n"
 	}
-	return line + "\n"
+	return lines
 }

@@ -19,7 +19,8 @@ func (s *session) newUserCommand() *cobra.Command {
 			if len(args) == 0 {
 				args = s.readKeys()
 			} else if len(args) == 1 {
-				args = append(args, s.readKeys()[0])
+				secretKey := s.readKeys()[0] // the only line of the input
+				args = append(args, secretKey)
 			}
 			user := map[string]string{"secretKey": args[1], "status": "enabled"}
 			err := a.put(ctx, http.MethodPut, "add-user", url.Values{"accessKey": {args[0]}}, user, nil)
@@ -52,7 +53,7 @@ type adminUser struct {
 func (s *session) newUserListCommand() *cobra.Command {
 	return s.adminCommand("list ALIAS", "List the users", func(ctx context.Context, a *adminAPI, _ []string) error {
 		users := map[string]adminUser{}
-		if err := a.get(ctx, "list-users", nil, true, &users); err != nil {
+		if err := a.get(ctx, "list-users", nil, encryptedResponse, &users); err != nil {
 			return err
 		}
 		for _, name := range slices.Sorted(maps.Keys(users)) {
@@ -70,7 +71,7 @@ func (s *session) newUserInfoCommand() *cobra.Command {
 	return s.adminCommand("info ALIAS ACCESSKEY", "Show a user",
 		func(ctx context.Context, a *adminAPI, args []string) error {
 			var u adminUser
-			if err := a.get(ctx, "user-info", url.Values{"accessKey": {args[0]}}, false, &u); err != nil {
+			if err := a.get(ctx, "user-info", url.Values{"accessKey": {args[0]}}, plainResponse, &u); err != nil {
 				return err
 			}
 			d := document{
@@ -93,10 +94,11 @@ func (s *session) newGroupCommand() *cobra.Command {
 			return s.confirm(err, "Changed group `%s` successfully.\n", args[0])
 		})
 	}
+	add := change("add ALIAS GROUP [USER...]", "Add users to a group", false)
 	remove := change("remove ALIAS GROUP [USER...]", "Remove users from a group; without users: delete the group", true)
 	list := s.adminCommand("list ALIAS", "List the groups", func(ctx context.Context, a *adminAPI, _ []string) error {
 		var names []string
-		if err := a.get(ctx, "groups", nil, false, &names); err != nil {
+		if err := a.get(ctx, "groups", nil, plainResponse, &names); err != nil {
 			return err
 		}
 		return s.print(document{"groups": names}, "%s", strings.Join(append(names, ""), "\n"))
@@ -107,7 +109,7 @@ func (s *session) newGroupCommand() *cobra.Command {
 				Status, Policy string
 				Members        []string
 			}
-			if err := a.get(ctx, "group", url.Values{"group": {args[0]}}, false, &g); err != nil {
+			if err := a.get(ctx, "group", url.Values{"group": {args[0]}}, plainResponse, &g); err != nil {
 				return err
 			}
 			d := document{"groupName": args[0], "groupStatus": g.Status, "groupPolicy": g.Policy, "members": g.Members}
@@ -115,6 +117,5 @@ func (s *session) newGroupCommand() *cobra.Command {
 				strings.Join(g.Members, ","))
 		})
 	return group("group", "Manage groups", s.newStatusCommand("group", "enable", "enabled"),
-		s.newStatusCommand("group", "disable", "disabled"), change("add ALIAS GROUP [USER...]", "Add users to a group",
-			false), remove, list, info)
+		s.newStatusCommand("group", "disable", "disabled"), add, remove, list, info)
 }

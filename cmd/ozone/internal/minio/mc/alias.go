@@ -102,7 +102,7 @@ func (s *session) find(name string) (alias, bool, error) {
 // password is not escaped: it may contain slashes and at signs.
 func parseHost(s string) (alias, error) {
 	scheme, rest, ok := strings.Cut(s, "://")
-	if !ok || (scheme != "http" && scheme != "https") {
+	if !ok || !isHTTP(scheme) {
 		return alias{}, errors.New("expected http://user:password@host:port")
 	}
 	a := alias{URL: s}
@@ -114,10 +114,13 @@ func parseHost(s string) (alias, error) {
 	return a, nil
 }
 
+func isHTTP(scheme string) bool { return scheme == "http" || scheme == "https" }
+
 // connect returns a client for the store. Without keys its requests are not signed.
 func (s *session) connect(a alias, retries int) (*minio.Client, error) {
 	u, err := url.Parse(a.URL)
-	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
+	hasHost := err == nil && u.Host != ""
+	if !hasHost || !isHTTP(u.Scheme) {
 		return nil, fmt.Errorf("%q is not the URL of a store, such as http://localhost:9000", a.URL)
 	}
 	transport, err := minio.DefaultTransport(u.Scheme == "https")
@@ -203,9 +206,12 @@ func (s *session) setAlias(ctx context.Context, name string, a alias) error {
 	if err != nil {
 		return err
 	}
+	// The request only tests the keys. A store that misses the bucket, or denies access to it, has accepted them.
 	const unlikely = "probe-for-mc-alias-set"
 	_, err = store.GetBucketLocation(ctx, unlikely)
-	if code := minio.ToErrorResponse(err).Code; err != nil && code != minio.NoSuchBucket && code != minio.AccessDenied {
+	code := minio.ToErrorResponse(err).Code
+	keysAreValid := code == minio.NoSuchBucket || code == minio.AccessDenied
+	if err != nil && !keysAreValid {
 		return err
 	}
 	c, err := s.load()

@@ -78,16 +78,31 @@ func (s *session) setAnonymous(ctx context.Context, word string, paths []string)
 	})
 }
 
-// confirmAnonymous asks what is public after a change, and fails if other rules defeat the change. The exception is a
-// folder for uploads in a bucket for downloads, which is common.
+// lacksRights reports whether any of the wanted rights is not granted.
+func lacksRights(granted, wanted authz.Rights) bool {
+	switch {
+	case wanted.Read && !granted.Read:
+		return true
+	case wanted.List && !granted.List:
+		return true
+	}
+	return wanted.Write && !granted.Write
+}
+
+// confirmAnonymous asks the store what is public after "anonymous set WORD", and fails if other rules, such as an ACL,
+// defeat the change.
 func (s *session) confirmAnonymous(ctx context.Context, t target, word string) error {
 	public, err := s.publicAccess(ctx, t)
 	if err != nil {
 		return fmt.Errorf("the policy is set, but its effect is unknown: %w", err)
 	}
-	wanted, notes := cli.AnonymousAccess[word], remarks(t, public)
-	tooOpen := (public.Write && !wanted.Write) || (wanted == authz.Rights{} && public.Any())
-	tooClosed := (wanted.Read && !public.Read) || (wanted.List && !public.List) || (wanted.Write && !public.Write)
+	wanted := cli.AnonymousAccess[word]
+	notes := remarks(t, public)
+	// Further rights to read are an error only for "private": a folder for uploads in a bucket for downloads is common.
+	isStillWritable := public.Write && !wanted.Write
+	isNotPrivate := wanted == authz.Rights{} && public.Any()
+	tooOpen := isStillWritable || isNotPrivate
+	tooClosed := lacksRights(public.Rights, wanted)
 	switch {
 	case tooOpen && public.ByObjectACL:
 		return fmt.Errorf("the object still has a public ACL: run \"aws s3api put-object-acl --bucket %s --key KEY "+

@@ -31,13 +31,16 @@ func (s *session) listAnonymous(ctx context.Context, t target) error {
 	if err != nil {
 		return err
 	}
-	public.More = public.More && len(public.Folders) == 0
+	if len(public.Folders) > 0 {
+		public.More = false // public folders set More too, but get their own lines
+	}
 	names := map[string]string{"download": "readonly", "upload": "writeonly", "public": "readwrite", "custom": "custom"}
 	for _, folder := range append([]authz.PublicAccess{public.PublicAccess}, public.Folders...) {
 		if !folder.Any() {
 			continue
 		}
-		resource, name := t.bucket+"/"+folder.Prefix+"*", names[accessWord(folder)]
+		resource := t.bucket + "/" + folder.Prefix + "*"
+		name := names[accessWord(folder)]
 		if err := s.print(document{"bucket": resource, "permission": name}, "%s => %s\n", resource, name); err != nil {
 			return err
 		}
@@ -59,8 +62,14 @@ func accessWord(public authz.PublicAccess) string {
 func remarks(t target, public api.PublicAccess) string {
 	var lines strings.Builder
 	custom := accessWord(public.PublicAccess) == "custom"
-	explained := len(public.Folders) > 0 || public.ByObjectACL
-	if public.Write || (custom && (public.Read || public.List || public.ListUploads || !explained)) {
+	canList := public.List || public.ListUploads
+	hasOwnRights := public.Read || canList
+	isExplainedBelow := len(public.Folders) > 0 || public.ByObjectACL
+	// "custom" needs a description, unless the lines about folders and ACLs below say it all. The right to write
+	// always gets one, because "upload" does not say that it includes overwriting and deleting.
+	isUnexplained := hasOwnRights || !isExplainedBelow
+	needsDescription := custom && isUnexplained
+	if public.Write || needsDescription {
 		fmt.Fprintf(&lines, "Anyone can %s.\n", describe(public.PublicAccess))
 	}
 	if custom {
@@ -110,6 +119,7 @@ func describe(public authz.PublicAccess) string {
 func (s *session) publicAccess(ctx context.Context, t target) (public api.PublicAccess, err error) {
 	prefix := strings.TrimRight(t.key, "*")
 	query := url.Values{"ozone-public": {""}, "prefix": {prefix}}
+	// minio-go has no call for this extension of S3, but it can sign the URL.
 	address, err := t.Presign(ctx, http.MethodGet, t.bucket, "", presignedFor, query)
 	if err != nil {
 		return public, err
@@ -140,6 +150,7 @@ func (s *session) publicAccess(ctx context.Context, t target) (public api.Public
 // presignedFor allows for a clock that differs from that of the store.
 const presignedFor = 15 * time.Minute
 
+// publicByPolicy computes what is public below a prefix from the bucket policy alone.
 func publicByPolicy(ctx context.Context, t target, prefix string) (public api.PublicAccess, err error) {
 	public.ObjectACLs = true // the store may have them
 	content, err := t.GetBucketPolicy(ctx, t.bucket)
@@ -150,6 +161,7 @@ func publicByPolicy(ctx context.Context, t target, prefix string) (public api.Pu
 	if b.Policy, err = authz.Parse([]byte(content), ""); err != nil {
 		return public, fmt.Errorf("%w; \"mc anonymous get-json\" prints the policy", err)
 	}
-	public.PublicAccess, public.Folders = b.PublicAccess(prefix, nil), b.PublicFolders(prefix, nil)
+	public.PublicAccess = b.PublicAccess(prefix, nil)
+	public.Folders = b.PublicFolders(prefix, nil)
 	return public, nil
 }

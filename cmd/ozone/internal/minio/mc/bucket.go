@@ -24,8 +24,10 @@ func (s *session) newMakeBucketCommand() *cobra.Command {
 	cmd := s.bucketCommand("mb ALIAS/BUCKET[/FOLDER]...", "Create buckets and folders",
 		func(ctx context.Context, t target) error {
 			err := t.MakeBucket(ctx, t.bucket, o)
-			if code := minio.ToErrorResponse(err).Code; (ignoreExisting || t.key != "") &&
-				(code == minio.BucketAlreadyOwnedByYou || code == "BucketAlreadyExists") {
+			code := minio.ToErrorResponse(err).Code
+			exists := code == minio.BucketAlreadyOwnedByYou || code == "BucketAlreadyExists"
+			mayExist := ignoreExisting || t.key != "" // with a key, the command is about a folder in the bucket
+			if exists && mayExist {
 				err = nil
 			}
 			if err == nil && versioning {
@@ -40,13 +42,16 @@ func (s *session) newMakeBucketCommand() *cobra.Command {
 	inStores := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, paths []string) (err error) {
 		for _, path := range paths {
-			if err == nil && s.isNewFolder(path) {
+			if s.isNewFolder(path) {
 				err = s.confirm(os.MkdirAll(path, 0o777), "Bucket created successfully `%s`.\n", path)
-			} else if err == nil {
+			} else {
 				err = inStores(cmd, []string{path})
 			}
+			if err != nil {
+				return err
+			}
 		}
-		return err
+		return nil
 	}
 	f := cmd.Flags()
 	f.BoolVarP(&ignoreExisting, "ignore-existing", "p", false, "succeed if the bucket exists")
@@ -60,8 +65,11 @@ func (s *session) newMakeBucketCommand() *cobra.Command {
 // client does so for every path without an alias. Here its parent must exist, so that a misspelled alias is an error.
 func (s *session) isNewFolder(path string) bool {
 	local, err := s.isLocal(path)
+	if err != nil || !local {
+		return false
+	}
 	_, missing := os.Stat(filepath.Dir(filepath.Clean(path)))
-	return local && err == nil && missing == nil
+	return missing == nil
 }
 
 func (s *session) newRemoveBucketCommand() *cobra.Command {
@@ -71,7 +79,8 @@ func (s *session) newRemoveBucketCommand() *cobra.Command {
 			return errors.New("it is not a bucket; rm deletes objects")
 		}
 		err := t.RemoveBucket(ctx, t.bucket)
-		if force && err != nil && !refusedEvenIfEmpty(err) {
+		emptyingMayHelp := err != nil && !refusedEvenIfEmpty(err)
+		if force && emptyingMayHelp {
 			all := func(minio.ObjectInfo) bool { return true }
 			if err := s.removeAll(ctx, t, &removal{recursive: true, versions: true}, all); err != nil {
 				return err

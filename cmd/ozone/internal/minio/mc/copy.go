@@ -28,11 +28,13 @@ func (o *putOptions) parse() (minio.PutObjectOptions, error) {
 	p := minio.PutObjectOptions{StorageClass: o.storageClass, UserMetadata: map[string]string{}}
 	for pair := range strings.SplitSeq(o.attributes, ";") {
 		name, value, ok := strings.Cut(pair, "=")
-		switch {
-		case pair == "":
-		case !ok:
+		if pair == "" {
+			continue
+		}
+		if !ok {
 			return p, fmt.Errorf("--attr: %q is not Name=value", pair)
-		case !setHeader(&p, name, value):
+		}
+		if isStandard := setHeader(&p, name, value); !isStandard {
 			p.UserMetadata[name] = value
 		}
 	}
@@ -77,7 +79,7 @@ func (s *session) newCopyCommand() *cobra.Command {
 			switch {
 			case err != nil:
 				return err
-			case !recursive && (q.older != "" || q.newer != ""):
+			case !recursive && q.hasAges():
 				return errors.New("--older-than and --newer-than need --recursive")
 			case recursive && s.version != "":
 				return errors.New("--version-id is for one object, without --recursive")
@@ -85,7 +87,7 @@ func (s *session) newCopyCommand() *cobra.Command {
 			sources := args[:len(args)-1]
 			last := args[len(args)-1]
 			if len(sources) > 1 {
-				s.copied = map[string]string{}
+				s.copied = map[string]string{} // two sources with the same name must not overwrite each other
 			}
 			for _, source := range sources {
 				e := entry{}
@@ -94,7 +96,7 @@ func (s *session) newCopyCommand() *cobra.Command {
 					e, isFile, err = s.single(ctx, source)
 				}
 				switch {
-				case err != nil:
+				case err != nil: // returned below
 				case !isFile:
 					err = s.copyFolder(ctx, source, last, wanted, options)
 				case wanted(source, e):
@@ -144,10 +146,12 @@ func (s *session) copyFile(ctx context.Context, source, to string, into bool, o 
 	return s.copy(ctx, from, name, target, newName, o)
 }
 
-// destination returns the folder and the name of the copy of a file.
+// destination returns the folder and the name of the copy of a file. If into is set, or the path "to" is an existing
+// folder, the copy goes into that folder and keeps its name. Otherwise the last part of the path is the new name.
 func (s *session) destination(ctx context.Context, to, name string, into bool) (folder, string, error) {
 	target, newName, err := s.split(to)
 	if b, remote := target.(objects); remote && !into {
+		// Only the store knows whether a path without a slash, such as store/photos/2026, is a folder.
 		b.key += newName
 		named, err := b.asFolder(ctx, false)
 		if err != nil {
@@ -170,8 +174,8 @@ func (s *session) copyFolder(ctx context.Context, source, to string, wanted func
 	})
 }
 
-// eachInFolder calls f for each file in a folder that is wanted, with its place in the target. Without a slash at
-// the end of the source, the new folder has its name, if it has one.
+// eachInFolder calls f for each file in a folder that is wanted, with its path in the target. Without a slash at
+// the end of the source, the folder itself is copied: docs gives TARGET/docs/a.txt, and docs/ gives TARGET/a.txt.
 func (s *session) eachInFolder(ctx context.Context, source, to string, wanted func(string, entry) bool,
 	f func(from folder, name string, target folder, newName string) error,
 ) error {
@@ -185,7 +189,10 @@ func (s *session) eachInFolder(ctx context.Context, source, to string, wanted fu
 	}
 	prefix := path.Base(source) + "/"
 	b, remote := from.(objects)
-	if strings.HasSuffix(source, "/") || (remote && b.key == "") || prefix == "./" || prefix == "../" {
+	isWholeBucket := remote && b.key == ""
+	isDots := prefix == "./" || prefix == "../"
+	hasNoName := isWholeBucket || isDots
+	if hasNoName || strings.HasSuffix(source, "/") {
 		prefix = ""
 	}
 	files := localFiles{}
@@ -200,7 +207,7 @@ func (s *session) eachInFolder(ctx context.Context, source, to string, wanted fu
 	})
 }
 
-// copy copies one file. The options replace its own metadata.
+// copy copies one file. The copy gets the metadata and tags of the source, except for those that o sets.
 func (s *session) copy(ctx context.Context, from folder, name string, to folder, newName string,
 	o minio.PutObjectOptions) error {
 	source := strings.TrimRight(from.String(), "/") + "/" + name

@@ -42,6 +42,7 @@ func (t target) download(ctx context.Context, key string) (*download, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Later requests must get the same object, or fail if it has been overwritten meanwhile.
 	_ = options.SetMatchETag(info.ETag) // it fails only if there is no ETag
 	d := &download{info: info, body: body}
 	d.digest, d.want = digestOf(info)
@@ -52,7 +53,8 @@ func (t target) download(ctx context.Context, key string) (*download, error) {
 	if d.digest != nil && info.Size > 0 {
 		return d, nil
 	}
-	// A proxy that changes a body also changes its Content-Length, but the response to HEAD has no body.
+	// Only the length is left to verify. A proxy that changes a body also changes its Content-Length, so the length
+	// comes from the response to HEAD, which has no body.
 	stored, err := t.StatObject(ctx, t.bucket, key, options)
 	if err != nil {
 		return nil, errors.Join(err, body.Close())
@@ -111,6 +113,7 @@ func (d *download) Read(p []byte) (n int, _ error) {
 
 // verify is called when the body has ended, or should have.
 func (d *download) verify() error {
+	// One more byte is enough to show that the body is too long.
 	surplus, err := io.Copy(io.Discard, io.LimitReader(d.body, 1))
 	switch {
 	case d.offset+surplus != d.info.Size:
@@ -128,6 +131,7 @@ func (d *download) Seek(offset int64, whence int) (int64, error) {
 	if offset != 0 || whence != io.SeekStart {
 		return 0, errors.ErrUnsupported
 	}
+	// An unread download is at the start already, and one that has differed keeps its error.
 	if d.offset == 0 || errors.Is(d.err, errDiffers) {
 		return 0, d.err
 	}

@@ -1,6 +1,7 @@
 package mc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,28 +46,28 @@ func (q *filter) addAges(f *pflag.FlagSet) {
 	f.Var((*nonEmpty)(&q.newer), "newer-than", "`age`, such as 12h or 7d")
 }
 
+func (q *filter) hasAges() bool { return q.older != "" || q.newer != "" }
+
+// timeAgo returns the time that is an age such as 7d before now, or the zero time for "".
+func timeAgo(now time.Time, age string) (time.Time, error) {
+	if age == "" {
+		return time.Time{}, nil
+	}
+	d, err := conf.ParseDuration(age)
+	if err != nil {
+		return time.Time{}, fmt.Errorf("%q is not an age such as 12h or 7d", age)
+	}
+	return now.Add(-d), nil
+}
+
 // condition returns a function that reports whether a file or an object meets the conditions.
 func (q *filter) condition(now time.Time) (func(name string, e entry) bool, error) {
-	var before, after time.Time
-	for flag, at := range map[*string]*time.Time{&q.older: &before, &q.newer: &after} {
-		if *flag == "" {
-			continue
-		}
-		age, err := conf.ParseDuration(*flag)
-		if err != nil {
-			return nil, fmt.Errorf("%q is not an age such as 12h or 7d", *flag)
-		}
-		*at = now.Add(-age)
-	}
-	var above, below uint64
-	for flag, size := range map[*string]*uint64{&q.larger: &above, &q.smaller: &below} {
-		if *flag == "" {
-			continue
-		}
-		var err error
-		if *size, err = humanize.ParseBytes(*flag); err != nil {
-			return nil, err
-		}
+	before, olderErr := timeAgo(now, q.older)
+	after, newerErr := timeAgo(now, q.newer)
+	above, largerErr := humanize.ParseBytes(cmp.Or(q.larger, "0"))
+	below, smallerErr := humanize.ParseBytes(cmp.Or(q.smaller, "0"))
+	if err := cmp.Or(olderErr, newerErr, largerErr, smallerErr); err != nil {
+		return nil, err
 	}
 	if _, err := path.Match(q.name, ""); err != nil {
 		return nil, fmt.Errorf("--name: %w", err)
@@ -79,11 +80,23 @@ func (q *filter) condition(now time.Time) (func(name string, e entry) bool, erro
 	excluded := wildcards(q.exclude...)
 	return func(name string, e entry) bool {
 		matches, _ := path.Match(q.name, path.Base(name)) // the pattern is valid
-		return (q.name == "" || matches) && (q.path == "" || within.MatchString(name)) &&
-			expression.MatchString(name) &&
-			(len(q.exclude) == 0 || !excluded.MatchString(name)) &&
-			(before.IsZero() || e.modified.Before(before)) && (after.IsZero() || e.modified.After(after)) &&
-			(q.larger == "" || uint64(e.size) > above) && (q.smaller == "" || uint64(e.size) < below)
+		switch {
+		case q.name != "" && !matches:
+			return false
+		case q.path != "" && !within.MatchString(name):
+			return false
+		case len(q.exclude) > 0 && excluded.MatchString(name):
+			return false
+		case q.older != "" && !e.modified.Before(before):
+			return false
+		case q.newer != "" && !e.modified.After(after):
+			return false
+		case q.larger != "" && uint64(e.size) <= above:
+			return false
+		case q.smaller != "" && uint64(e.size) >= below:
+			return false
+		}
+		return expression.MatchString(name) // without --regex, everything matches
 	}, nil
 }
 
@@ -171,6 +184,8 @@ func (s *session) execute(ctx context.Context, command, name string) error {
 		return nil
 	}
 	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = s.in, cli.Raw(s.out), cli.Raw(s.errs)
+	cmd.Stdin = s.in
+	cmd.Stdout = cli.Raw(s.out)
+	cmd.Stderr = cli.Raw(s.errs)
 	return cmd.Run()
 }

@@ -46,6 +46,7 @@ func (d disk) String() string { return d.dir }
 
 func (d disk) path(name string) string { return filepath.Join(d.dir, filepath.FromSlash(name)) }
 
+// list goes on after entries that it cannot follow, such as dangling links, and returns them as a skipped error.
 func (d disk) list(ctx context.Context, f func(string, entry) error) error {
 	top := d.dir + "/" // with the slash, a link to a folder is followed, and a file is an error
 	left := skipped{}
@@ -90,6 +91,7 @@ func (s skipped) Error() string {
 
 // cover reports whether a name is at or below a skipped one.
 func (s skipped) cover(name string) bool {
+	// For a/b/c, this looks up a, a/b and a/b/c.
 	for i, c := range name + "/" {
 		if c == '/' && s[name[:i]] != nil {
 			return true
@@ -136,13 +138,17 @@ func (d disk) remove(ctx context.Context, name string) error {
 	return os.Remove(d.path(name))
 }
 
-// localFiles has the name in the source for each file that a copy of a folder has on this machine.
+// localFiles maps each local file that the copy of a folder has claimed to its name in the source.
 type localFiles map[string]string
 
-// claim returns an error if another name has the same file in the folder, as the keys a//b and a/b do.
+// claim reserves the local file for a name. It fails if another name has the same file, as the keys a//b and a/b do.
 func (l localFiles) claim(to folder, name string) error {
 	d, isLocal := to.(disk)
-	if !isLocal || !filepath.IsLocal(filepath.FromSlash(name)) { // put refuses /a, which must not take the file of a
+	if !isLocal {
+		return nil
+	}
+	if !filepath.IsLocal(filepath.FromSlash(name)) {
+		// put refuses a key such as "/notes", so that key must not reserve the file of the key "notes".
 		return nil
 	}
 	file := d.path(name)
@@ -231,7 +237,9 @@ func (s *session) split(p string) (folder, string, error) {
 		return nil, "", err
 	}
 	if local {
-		if info, err := os.Stat(p); strings.HasSuffix(p, "/") || (err == nil && info.IsDir()) {
+		info, err := os.Stat(p)
+		isFolder := err == nil && info.IsDir()
+		if isFolder || strings.HasSuffix(p, "/") {
 			return disk{p}, "", nil
 		}
 		return disk{filepath.Dir(p)}, filepath.Base(p), nil
@@ -262,7 +270,7 @@ func (s *session) whole(p string) (folder, error) {
 	return disk{p}, nil
 }
 
-// source is whole for a folder that must exist.
+// source returns a path as a folder to read from. It fails if a local folder does not exist.
 func (s *session) source(p string) (folder, error) {
 	f, err := s.whole(p)
 	if d, ok := f.(disk); ok && err == nil {
@@ -276,7 +284,8 @@ func (s *session) source(p string) (folder, error) {
 func (s *session) single(ctx context.Context, p string) (e entry, ok bool, err error) {
 	f, name, err := s.split(p)
 	b, remote := f.(objects)
-	if err != nil || b.key+name == "" {
+	isBucketOrLocalFolder := b.key == "" && name == ""
+	if err != nil || isBucketOrLocalFolder {
 		return e, false, err
 	}
 	if !remote {
@@ -288,9 +297,10 @@ func (s *session) single(ctx context.Context, p string) (e entry, ok bool, err e
 	}
 	below := minio.ListObjectsOptions{Prefix: strings.TrimSuffix(b.key+name, "/") + "/", Recursive: true, MaxKeys: 1}
 	for first := range b.ListObjectsIter(ctx, b.bucket, below) {
-		return e, false, first.Err
+		return e, false, first.Err // any key below the path makes it a folder
 	}
 	if name == "" {
+		// The path ends with a slash, but has nothing below it.
 		return e, false, checkEmptySource(f)
 	}
 	info, err := b.StatObject(ctx, b.bucket, b.key+name, minio.StatObjectOptions{})

@@ -54,7 +54,7 @@ func (s *session) healthy(ctx context.Context, path, check string) (time.Duratio
 	return time.Since(start), nil
 }
 
-// awaitHealthy is healthy for a store that may still be starting.
+// awaitHealthy repeats a health check while the store may still be starting, for startTimeout at most.
 func (s *session) awaitHealthy(ctx context.Context, path, check string) error {
 	waiting, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
@@ -70,7 +70,9 @@ func (s *session) awaitHealthy(ctx context.Context, path, check string) error {
 // closes connections until then.
 func starting(err error) bool {
 	_, network := errors.AsType[*net.OpError](err)
-	return network || errors.Is(err, io.EOF) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, errNotReady)
+	noConnection := network || errors.Is(err, io.EOF)
+	notServing := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, errNotReady)
+	return noConnection || notServing
 }
 
 // httpClient returns a client for single requests.
@@ -114,7 +116,10 @@ func (s *session) newPingCommand() *cobra.Command {
 					d := document{"counter": i, "alias": args[0], "time": took}
 					err = s.print(d, "%d: %s time=%s\n", i, args[0], took.Round(10*time.Microsecond))
 				}
-				if i == count || (untilAlive && err == nil) {
+				if untilAlive && err == nil {
+					return nil
+				}
+				if i == count {
 					return err
 				}
 				if err != nil {

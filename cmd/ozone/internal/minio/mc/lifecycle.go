@@ -34,7 +34,9 @@ func (s *session) newRuleAddCommand() *cobra.Command {
 	var markers bool
 	cmd := s.bucketCommand("add ALIAS/BUCKET[/PREFIX]", "Add a rule that deletes old objects or versions",
 		func(ctx context.Context, t target) error {
-			if days == 0 && noncurrent == 0 && newer == 0 && !markers {
+			expiresCurrent := days != 0 || markers
+			expiresNoncurrent := noncurrent != 0 || newer != 0
+			if !expiresCurrent && !expiresNoncurrent {
 				return errors.New("expected --expire-days, --noncurrent-expire-days or --expire-delete-marker")
 			}
 			c, err := readRules(ctx, t)
@@ -43,7 +45,7 @@ func (s *session) newRuleAddCommand() *cobra.Command {
 			}
 			rule := lifecycle.Rule{ID: fmt.Sprintf("rule-%d", len(c.Rules)+1), Status: "Enabled"}
 			for slices.ContainsFunc(c.Rules, func(r lifecycle.Rule) bool { return r.ID == rule.ID }) {
-				rule.ID += "a"
+				rule.ID += "a" // the number can be taken if an earlier rule was removed
 			}
 			rule.RuleFilter.Prefix = t.key + prefix
 			rule.Expiration.Days = lifecycle.ExpirationDays(days)
@@ -115,7 +117,8 @@ func parseRules(in io.Reader) (*lifecycle.Configuration, error) {
 		conditions := []bool{
 			!f.And.IsEmpty(), !f.Tag.IsEmpty(), f.Prefix != "", f.ObjectSizeLessThan > 0, f.ObjectSizeGreaterThan > 0,
 		}
-		if len(slices.DeleteFunc(conditions, func(isSet bool) bool { return !isSet })) > 1 {
+		present := slices.DeleteFunc(conditions, func(isSet bool) bool { return !isSet })
+		if len(present) > 1 {
 			return nil, fmt.Errorf(`the filter of rule %q has several conditions: put them all into "And"`, r.ID)
 		}
 	}
@@ -170,7 +173,11 @@ func (s *session) newRuleRemoveCommand() *cobra.Command {
 	var id string
 	var all, force bool
 	cmd := s.bucketCommand("rm ALIAS/BUCKET", "Remove rules", func(ctx context.Context, t target) error {
-		if (id != "") == all || (all && !force) {
+		isValid := id != ""
+		if all {
+			isValid = force && id == ""
+		}
+		if !isValid {
 			return errors.New("expected --id, or --all with --force")
 		}
 		c, err := readRules(ctx, t)

@@ -47,6 +47,7 @@ func (s *session) newListCommand() *cobra.Command {
 	return s.withRewind(cmd, 0)
 }
 
+// list prints the buckets, objects or unfinished uploads at one argument of "ls".
 func (s *session) list(ctx context.Context, path string, l *listing) error {
 	t, err := s.target(path)
 	if err != nil {
@@ -64,6 +65,7 @@ func (s *session) list(ctx context.Context, path string, l *listing) error {
 				return err
 			}
 		}
+		// Names are shown relative to the listed folder. In a listing of a whole store, they begin with the bucket.
 		folder := each.key[:strings.LastIndexByte(each.key, '/')+1]
 		name := func(key string) string { return strings.TrimPrefix(key, folder) }
 		if t.bucket == "" {
@@ -97,10 +99,14 @@ func (s *session) listObjects(ctx context.Context, t target, name func(key strin
 			return s.print(d, "[%s] %7s %s\n", time.Now().Format(listTime), "0B", shown)
 		}
 		if l.versions {
-			shown = o.VersionID + " " + map[bool]string{false: "PUT", true: "DEL"}[o.IsDeleteMarker] + " " + shown
+			operation := "PUT"
+			if o.IsDeleteMarker {
+				operation = "DEL"
+			}
+			shown = o.VersionID + " " + operation + " " + shown
 		}
-		l.objects = l.objects + 1
-		l.bytes = l.bytes + o.Size
+		l.objects++
+		l.bytes += o.Size
 		return s.print(d, "[%s] %7s %s %s\n",
 			o.LastModified.Local().Format(listTime), size(o.Size), o.StorageClass, shown)
 	})
@@ -111,8 +117,8 @@ func (s *session) listUploads(ctx context.Context, t target, name func(key strin
 		if u.Err != nil {
 			return u.Err
 		}
-		l.objects = l.objects + 1
-		l.bytes = l.bytes + u.Size
+		l.objects++
+		l.bytes += u.Size
 		d := document{"type": "file", "key": name(u.Key), "size": u.Size, "lastModified": u.Initiated,
 			"uploadId": u.UploadID}
 		if err := s.print(d, "[%s] %7s %s\n", u.Initiated.Local().Format(listTime), size(u.Size),
@@ -133,7 +139,8 @@ func objectDocument(name string, o minio.ObjectInfo) document {
 		"storageClass": o.StorageClass,
 	}
 	if o.VersionID != "" {
-		d["versionId"], d["isDeleteMarker"] = o.VersionID, o.IsDeleteMarker
+		d["versionId"] = o.VersionID
+		d["isDeleteMarker"] = o.IsDeleteMarker
 	}
 	return d
 }
@@ -166,7 +173,9 @@ func (s *session) printTree(ctx context.Context, t target, indent string, files 
 	}
 	var names []string
 	err := t.each(ctx, minio.ListObjectsOptions{}, func(o minio.ObjectInfo) error {
-		if name := strings.TrimPrefix(o.Key, t.key); name != "" && (files || strings.HasSuffix(name, "/")) {
+		name := strings.TrimPrefix(o.Key, t.key) // "" for the key of the folder itself
+		isShown := files || strings.HasSuffix(name, "/")
+		if name != "" && isShown {
 			names = append(names, name)
 		}
 		return nil
@@ -219,6 +228,21 @@ func (s *session) newUsageCommand() *cobra.Command {
 	return cmd
 }
 
+// enclosingFolders returns top and the folders below it that contain a path, down to depth levels; a negative depth has
+// no limit. For the path a/b/c/file, the top a and the depth 2, those are a and a/b.
+func enclosingFolders(path, top string, depth int) []string {
+	folders := []string{top}
+	for i := len(top) + 1; i < len(path); i++ {
+		if depth >= 0 && len(folders) >= depth {
+			break
+		}
+		if path[i] == '/' {
+			folders = append(folders, path[:i])
+		}
+	}
+	return folders
+}
+
 // printUsage prints the usage of t and of the folders in it, which come first. A depth of 1 is t alone, -1 is all.
 func (s *session) printUsage(ctx context.Context, t target, depth int, versions bool) error {
 	t, err := t.asFolder(ctx, versions)
@@ -230,22 +254,14 @@ func (s *session) printUsage(ctx context.Context, t target, depth int, versions 
 	all := minio.ListObjectsOptions{Recursive: true, WithVersions: versions}
 	err = t.each(ctx, all, func(o minio.ObjectInfo) error {
 		if t.lacksSlash() && !strings.HasPrefix(o.Key+"/", t.key+"/") {
-			return nil // the name only begins like that of the object
+			return nil // such as notes-old in the listing for notes
 		}
 		if o.IsDeleteMarker {
 			return nil
 		}
-		count := func(folder string) {
+		for _, folder := range enclosingFolders(t.bucket+"/"+o.Key, top, depth) {
 			u := folders[folder]
 			folders[folder] = usage{u.bytes + o.Size, u.objects + 1}
-		}
-		count(top)
-		path := t.bucket + "/" + o.Key
-		for i, level := len(top)+1, 2; i < len(path) && (depth < 0 || level <= depth); i++ {
-			if path[i] == '/' {
-				count(path[:i])
-				level++
-			}
 		}
 		return nil
 	})
@@ -255,6 +271,7 @@ func (s *session) printUsage(ctx context.Context, t target, depth int, versions 
 	if t.lacksSlash() && folders[top].objects == 0 {
 		return errors.New("there is no folder or object with this name")
 	}
+	// With the highest byte at the end of each name, a/b sorts before a.
 	foldersFirst := func(a, b string) int { return strings.Compare(a+"\xff", b+"\xff") }
 	for _, name := range slices.SortedFunc(maps.Keys(folders), foldersFirst) {
 		u := folders[name]

@@ -21,7 +21,8 @@ func (s *session) lockCommand(use, short string, f func(context.Context, target,
 		last := len(args) - 1
 		one := func(ctx context.Context, t target) error { return f(ctx, t, args[:last]) }
 		return s.eachBucket(ctx, args[last:], func(ctx context.Context, t target) error {
-			if cmd.Flags().Changed("default") && (recursive || t.key != "") {
+			namesObjects := recursive || t.key != ""
+			if cmd.Flags().Changed("default") && namesObjects {
 				return errors.New("--default is for a whole bucket; it takes neither a key nor --recursive")
 			}
 			if recursive {
@@ -44,7 +45,8 @@ func (t target) changeEachObject(ctx context.Context, f func(context.Context, ta
 		found = true
 		return f(ctx, object)
 	})
-	if err == nil && !found && t.key != "" {
+	prefixMatchesNothing := t.key != "" && !found
+	if err == nil && prefixMatchesNothing {
 		return errors.New("there are no objects with this prefix")
 	}
 	return err
@@ -101,7 +103,8 @@ func (s *session) newRetentionCommand() *cobra.Command {
 				return s.showDefaultRetention(ctx, t)
 			}
 			mode, until, err := t.GetObjectRetention(ctx, t.bucket, t.key, "")
-			if minio.ToErrorResponse(err).Code == "NoSuchObjectLockConfiguration" || (err == nil && mode == nil) {
+			isEmpty := err == nil && mode == nil
+			if isEmpty || minio.ToErrorResponse(err).Code == "NoSuchObjectLockConfiguration" {
 				return s.print(document{"urlpath": t.String()}, "%s no retention\n", t)
 			}
 			if err != nil {
@@ -122,7 +125,8 @@ func (s *session) showDefaultRetention(ctx context.Context, t target) error {
 	if err != nil {
 		return err
 	}
-	if mode == nil || n == nil || unit == nil {
+	hasPeriod := n != nil && unit != nil
+	if mode == nil || !hasPeriod {
 		return s.print(document{"enabled": "Enabled"}, "%s no default retention\n", t)
 	}
 	d := document{"enabled": "Enabled", "mode": *mode, "validity": fmt.Sprint(*n, *unit)}

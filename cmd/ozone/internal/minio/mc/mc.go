@@ -81,7 +81,7 @@ func (s *session) newRootCommand() *cobra.Command {
 	root.CompletionOptions.DisableDefaultCmd = true
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		if args := cmd.Flags().Args(); cmd.HasSubCommands() && len(args) > 0 {
-			return cmd.RunE(cmd, args)
+			return cmd.RunE(cmd, args) // reports the unknown subcommand, to which the flag belongs
 		}
 		return flagError(cmd, err)
 	})
@@ -105,7 +105,7 @@ func flagError(cmd *cobra.Command, err error) error {
 	return fmt.Errorf("%s: %w; %s", cmd.CommandPath(), err, useTheirs(cmd))
 }
 
-// useTheirs ends the errors for what is missing here.
+// useTheirs returns the advice for a command or a flag that this mc lacks.
 func useTheirs(cmd *cobra.Command) string {
 	return fmt.Sprintf("\"%s --help\" lists what this mc has; MinIO's own client works with this store too",
 		cmd.CommandPath())

@@ -75,12 +75,14 @@ func (s *session) keepMirroring(ctx context.Context, from, to folder, m *mirrori
 	for first := true; ; first = false {
 		start := time.Now()
 		if err := s.mirror(ctx, from, to, m); err != nil && ctx.Err() == nil {
-			if first && !errors.As(err, new(skipped)) {
+			onlySkippedFiles := errors.As(err, new(skipped))
+			if first && !onlySkippedFiles {
 				return err
 			}
 			fmt.Fprintln(s.errs, "mc: <ERROR>", message(err)) // the next attempt may succeed
 		}
-		if !ticks.Sleep(ctx, max(time.Second, 9*time.Since(start))) {
+		pause := max(time.Second, 9*time.Since(start)) // nine tenths of the time
+		if !ticks.Sleep(ctx, pause) {
 			return nil
 		}
 	}
@@ -92,6 +94,7 @@ func (s *session) mirror(ctx context.Context, from, to folder, m *mirroring) err
 	if err != nil {
 		return err
 	}
+	// Each file of the source is taken out of this map, so that only the extra files of the target remain.
 	there, err := entries(ctx, to)
 	var blocked skipped // such as a dangling link, which a copy must not replace or follow
 	if err != nil && !errors.As(err, &blocked) {
@@ -127,6 +130,7 @@ func (s *session) mirror(ctx context.Context, from, to folder, m *mirroring) err
 	if err != nil {
 		return err
 	}
+	// The source may have files below a skipped name, so --remove must not delete their copies.
 	maps.DeleteFunc(there, func(name string, _ entry) bool { return left.cover(name) })
 	if found == 0 {
 		if err := checkEmptySource(from); err != nil {
@@ -134,7 +138,8 @@ func (s *session) mirror(ctx context.Context, from, to folder, m *mirroring) err
 		}
 	}
 	if m.remove {
-		if within(to, from, "") && !within(from, to, "") { // the files of the source are not extra ones
+		sourceIsInTarget := within(to, from, "") && !within(from, to, "")
+		if sourceIsInTarget { // the files of the source itself are not extra ones
 			maps.DeleteFunc(there, func(name string, _ entry) bool {
 				return within(from, to, name) && oneStore(ctx, to, from, name)
 			})
@@ -155,7 +160,10 @@ func tryEach(ctx context.Context, from folder, f func(string, entry) error) (ski
 	failed := skipped{}
 	err := from.list(ctx, func(name string, e entry) error {
 		err := f(name, e)
-		if err == nil || ctx.Err() != nil || isUnavailable(err) {
+		if err == nil {
+			return nil
+		}
+		if ctx.Err() != nil || isUnavailable(err) {
 			return err
 		}
 		failed[name] = err
@@ -172,8 +180,9 @@ func tryEach(ctx context.Context, from folder, f func(string, entry) error) (ski
 // isUnavailable reports whether an error means that a store is unreachable, out of service or full.
 func isUnavailable(err error) bool {
 	var response minio.ErrorResponse
-	return errors.As(err, new(*url.Error)) || errors.As(err, new(*net.OpError)) ||
-		(errors.As(err, &response) && response.StatusCode >= http.StatusBadGateway)
+	isUnreachable := errors.As(err, new(*url.Error)) || errors.As(err, new(*net.OpError))
+	cannotServe := errors.As(err, &response) && response.StatusCode >= http.StatusBadGateway
+	return isUnreachable || cannotServe
 }
 
 // nameIn returns the name under which a folder lists a file. A disk stores the key a//b as a/b.
@@ -188,7 +197,10 @@ func nameIn(f folder, name string) string {
 // change may lack that change. Such a copy is replaced with --overwrite, but is no error otherwise.
 func (m *mirroring) isOutdated(copied, source entry) bool {
 	lag := source.modified.Unix() - copied.modified.Unix()
-	return copied.size != source.size || lag > 0 || (lag == 0 && m.overwrite)
+	if copied.size != source.size || lag > 0 {
+		return true
+	}
+	return lag == 0 && m.overwrite
 }
 
 // awaitEndOfSecond waits if a file has changed in the current second, so that the next comparison can trust its copy.

@@ -63,7 +63,8 @@ func (s *session) moveFolder(ctx context.Context, source, to string) error {
 	})
 }
 
-// within reports whether a file of the folder to is also in the folder from, if both are in one store.
+// within reports whether the path to/name is inside the folder "from". It assumes that two buckets are in the same
+// store, which oneStore checks.
 func within(from, to folder, name string) bool {
 	switch from := from.(type) {
 	case disk:
@@ -75,7 +76,8 @@ func within(from, to folder, name string) bool {
 		return err == nil && filepath.IsLocal(inner)
 	case objects:
 		to, ok := to.(objects)
-		return ok && from.bucket == to.bucket && strings.HasPrefix(to.key+name, from.key)
+		sameBucket := ok && from.bucket == to.bucket
+		return sameBucket && strings.HasPrefix(to.key+name, from.key)
 	}
 	return false
 }
@@ -85,10 +87,17 @@ func absolute(p string) string {
 	if a, err := filepath.Abs(p); err == nil {
 		p = a
 	}
-	for dir, rest := p, ""; ; dir, rest = filepath.Dir(dir), filepath.Join(filepath.Base(dir), rest) {
-		if real, err := filepath.EvalSymlinks(dir); err == nil || dir == filepath.Dir(dir) {
-			return filepath.Join(real, rest)
+	// EvalSymlinks needs an existing path, so missing parts move from the end of dir to rest.
+	dir := p
+	rest := ""
+	for {
+		resolved, err := filepath.EvalSymlinks(dir)
+		isRoot := dir == filepath.Dir(dir)
+		if err == nil || isRoot {
+			return filepath.Join(resolved, rest)
 		}
+		rest = filepath.Join(filepath.Base(dir), rest)
+		dir = filepath.Dir(dir)
 	}
 }
 
@@ -102,10 +111,12 @@ func same(from folder, name string, to folder, newName string) bool {
 		}
 		a, errA := os.Stat(from.path(name))
 		b, errB := os.Stat(to.path(newName))
-		return errA == nil && errB == nil && os.SameFile(a, b)
+		bothExist := errA == nil && errB == nil
+		return bothExist && os.SameFile(a, b)
 	case objects:
 		to, ok := to.(objects)
-		return ok && from.bucket == to.bucket && from.key+name == to.key+newName
+		sameBucket := ok && from.bucket == to.bucket
+		return sameBucket && from.key+name == to.key+newName
 	}
 	return false
 }
@@ -113,7 +124,8 @@ func same(from folder, name string, to folder, newName string) bool {
 const unlessTwoStores = " (if these are two different stores, use cp and rm)"
 
 // oneStore reports whether two folders may be in one store. A store can have many addresses, and S3 has no name for
-// it. So it takes proof that there are two: the other alias lacks the object name of f, or has another one there.
+// it. So the object with this name in f is looked up through both aliases. Only a missing or a different object proves
+// that there are two stores.
 func oneStore(ctx context.Context, f, other folder, name string) bool {
 	a, remote := f.(objects)
 	b, _ := other.(objects)
@@ -125,7 +137,10 @@ func oneStore(ctx context.Context, f, other folder, name string) bool {
 		return minio.ToErrorResponse(err).StatusCode != http.StatusNotFound
 	}
 	here, err := a.StatObject(ctx, a.bucket, a.key+name, minio.StatObjectOptions{})
-	return err != nil || (here.ETag == there.ETag && here.LastModified.Equal(there.LastModified))
+	if err != nil {
+		return true
+	}
+	return here.ETag == there.ETag && here.LastModified.Equal(there.LastModified)
 }
 
 // address returns the host and port of a URL, with one spelling for this machine.

@@ -20,12 +20,13 @@ func (t target) asFolder(ctx context.Context, versions bool) (target, error) {
 		return t, nil
 	}
 	below := minio.ListObjectsOptions{Prefix: t.key + "/", Recursive: true, WithVersions: versions, MaxKeys: 1}
+	// The loop runs once at most: one key below the path shows that the folder exists.
 	for first := range t.ListObjectsIter(ctx, t.bucket, below) {
 		if first.Err != nil {
 			return t, unlessRefused(first.Err)
 		}
 		_, err := t.StatObject(ctx, t.bucket, t.key, minio.StatObjectOptions{})
-		if err != nil {
+		if isObject := err == nil; !isObject {
 			t.key += "/"
 		}
 		return t, unlessRefused(err)

@@ -47,7 +47,7 @@ func (s *session) newQuotaCommand() *cobra.Command {
 			return err
 		}
 		var q api.Quota
-		if err := a.get(ctx, "get-bucket-quota", url.Values{"bucket": {t.bucket}}, false, &q); err != nil {
+		if err := a.get(ctx, "get-bucket-quota", url.Values{"bucket": {t.bucket}}, plainResponse, &q); err != nil {
 			return err
 		}
 		limit := "no quota"
@@ -66,7 +66,8 @@ func (s *session) newBucketQuotaCommand() *cobra.Command {
 	var remove bool
 	cmd := s.bucketCommand("quota ALIAS/BUCKET --hard SIZE|--clear", "Limit the size of a bucket",
 		func(ctx context.Context, t target) error {
-			if (size == "") != remove {
+			hasSize := size != ""
+			if hasSize == remove { // both or neither
 				return errors.New("expected either --hard SIZE or --clear")
 			}
 			return s.setQuota(ctx, t, cmp.Or(size, "0"))

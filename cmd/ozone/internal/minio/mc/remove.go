@@ -20,10 +20,11 @@ type removal struct {
 func (s *session) newRemoveCommand() *cobra.Command {
 	var o removal
 	cmd := command("rm ALIAS/BUCKET/KEY...", "Delete objects", func(ctx context.Context, args []string) error {
-		if (o.recursive || o.versions) && !o.force {
+		deletesMany := o.recursive || o.versions
+		if deletesMany && !o.force {
 			return errors.New("--recursive and --versions need --force")
 		}
-		if s.version != "" && (o.recursive || o.versions) {
+		if s.version != "" && deletesMany {
 			return errors.New("--version-id is for one object, without --recursive and --versions")
 		}
 		if o.noncurrent && !o.versions {
@@ -39,10 +40,14 @@ func (s *session) newRemoveCommand() *cobra.Command {
 				return errors.New("expected the key of an object, or --recursive --force")
 			case o.incomplete:
 				return s.removeUploads(ctx, t, &o, wanted)
-			case o.recursive || o.versions || o.dryRun || o.older != "" || o.newer != "":
+			case deletesMany, o.dryRun, o.hasAges(): // these need a listing
 				return s.removeAll(ctx, t, &o, func(v minio.ObjectInfo) bool {
-					return (t.version == "" || v.VersionID == t.version) && (!o.noncurrent || !v.IsLatest) &&
-						wanted(v.Key, entry{v.Size, v.LastModified})
+					isOtherVersion := t.version != "" && v.VersionID != t.version
+					staysCurrent := o.noncurrent && v.IsLatest
+					if isOtherVersion || staysCurrent {
+						return false
+					}
+					return wanted(v.Key, entry{v.Size, v.LastModified})
 				})
 			}
 			return s.removeObject(ctx, t, &o)
@@ -62,11 +67,14 @@ func (s *session) newRemoveCommand() *cobra.Command {
 }
 
 func (s *session) removeObject(ctx context.Context, t target, o *removal) error {
-	if _, err := t.StatObject(ctx, t.bucket, t.key, minio.StatObjectOptions{VersionID: t.version}); err != nil &&
-		!o.force && t.version == "" {
+	// S3 deletes a missing object without an error, so only HEAD tells. A version may be a delete marker, for which
+	// HEAD fails too.
+	mustExist := !o.force && t.version == ""
+	_, err := t.StatObject(ctx, t.bucket, t.key, minio.StatObjectOptions{VersionID: t.version})
+	if err != nil && mustExist {
 		return err
 	}
-	err := t.RemoveObject(ctx, t.bucket, t.key, minio.RemoveObjectOptions{VersionID: t.version,
+	err = t.RemoveObject(ctx, t.bucket, t.key, minio.RemoveObjectOptions{VersionID: t.version,
 		GovernanceBypass: o.bypass})
 	if err != nil {
 		return err
@@ -94,12 +102,15 @@ func (s *session) removeAll(ctx context.Context, t target, o *removal, wanted fu
 			return err
 		}
 	}
-	var stopped error
+	var stopped error // why the listing has ended early; an iterator cannot return an error
 	found := func(yield func(minio.ObjectInfo) bool) {
 		options := minio.ListObjectsOptions{Prefix: t.key, Recursive: true, WithVersions: o.versions || t.version != ""}
 		for v := range t.ListObjectsIter(ctx, t.bucket, options) {
-			if v.Err != nil || (!o.recursive && v.Key != t.key) {
+			if v.Err != nil {
 				stopped = v.Err
+				return
+			}
+			if !o.recursive && v.Key != t.key { // the key itself sorts before all others with its prefix
 				return
 			}
 			if !wanted(v) {
@@ -138,13 +149,16 @@ func (s *session) removeUploads(ctx context.Context, t target, o *removal, wante
 		switch {
 		case u.Err != nil:
 			return u.Err
-		case !o.recursive && u.Key != t.key:
+		case !o.recursive && u.Key != t.key: // the key itself sorts before all others with its prefix
 			return nil
 		case !wanted(u.Key, entry{u.Size, u.Initiated}):
+			continue
 		case o.dryRun:
 			err = s.wouldRemove(t, u.Key)
 		default:
-			if err = (minio.Core{Client: t.Client}).AbortMultipartUpload(ctx, t.bucket, u.Key, u.UploadID); err == nil {
+			core := minio.Core{Client: t.Client}
+			err = core.AbortMultipartUpload(ctx, t.bucket, u.Key, u.UploadID)
+			if err == nil {
 				err = s.removed(t, u.Key, "")
 			}
 		}

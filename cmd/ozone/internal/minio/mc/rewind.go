@@ -11,8 +11,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 )
 
-// withRewind adds --rewind, which reads from the history of a bucket, with or without versioning. It applies to all
-// arguments but the last targets.
+// withRewind adds --rewind, which reads from the history of a bucket, with or without versioning. It rewrites
+// ALIAS/BUCKET/KEY to ALIAS/BUCKET/.snapshot/TIME/KEY. targets is the number of arguments at the end that stay as they
+// are, because the command writes to them.
 func (s *session) withRewind(cmd *cobra.Command, targets int) *cobra.Command {
 	rewind := cmd.Flags().String("rewind", "", "use the bucket as it was at a `time`, such as 10m or 2026.12.22T10:05")
 	run := cmd.RunE
@@ -25,12 +26,15 @@ func (s *session) withRewind(cmd *cobra.Command, targets int) *cobra.Command {
 			return err
 		}
 		for i, path := range args[:len(args)-targets] {
-			parts := append(strings.SplitN(path, "/", 3), "", "")
-			if local, err := s.isLocal(path); local || err != nil || parts[1] == "" {
+			alias, rest, _ := strings.Cut(path, "/")
+			bucket, key, _ := strings.Cut(rest, "/")
+			local, err := s.isLocal(path)
+			isInStore := err == nil && !local
+			if !isInStore || bucket == "" {
 				return fmt.Errorf("%s: --rewind needs ALIAS/BUCKET", path)
 			}
 			folder := snapshotpath.Root + at.UTC().Format(time.RFC3339)
-			args[i] = strings.Join([]string{parts[0], parts[1], folder, parts[2]}, "/")
+			args[i] = strings.Join([]string{alias, bucket, folder, key}, "/")
 		}
 		return run(cmd, args)
 	}

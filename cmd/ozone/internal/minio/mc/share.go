@@ -64,11 +64,13 @@ func downloadURL(ctx context.Context, t target, age time.Duration) (string, erro
 func uploadCommand(ctx context.Context, t target, age time.Duration, isPrefix bool) (string, error) {
 	form := minio.NewPostPolicy()
 	key := t.key
-	set := (*minio.PostPolicy).SetKey
-	if isPrefix || key == "" || strings.HasSuffix(key, "/") {
-		key, set = t.key+"<NAME>", (*minio.PostPolicy).SetKeyStartsWith
+	allowKey := form.SetKey
+	isFolder := key == "" || strings.HasSuffix(key, "/")
+	if isPrefix || isFolder {
+		key += "<NAME>" // for the user to fill in
+		allowKey = form.SetKeyStartsWith
 	}
-	err := errors.Join(form.SetBucket(t.bucket), set(form, t.key), form.SetExpires(time.Now().UTC().Add(age)))
+	err := errors.Join(form.SetBucket(t.bucket), allowKey(t.key), form.SetExpires(time.Now().UTC().Add(age)))
 	if err != nil {
 		return "", err
 	}

@@ -78,7 +78,8 @@ func (s *session) statObject(ctx context.Context, t target) error {
 		"metadata": metadata}
 	version := ""
 	if o.VersionID != "" {
-		d["versionID"], version = o.VersionID, "VersionID : "+o.VersionID+"\n"
+		d["versionID"] = o.VersionID
+		version = "VersionID : " + o.VersionID + "\n"
 	}
 	return s.print(d, "Name      : %s\nDate      : %s\nSize      : %s\nETag      : %s\n"+
 		"%sType      : file\nMetadata  :\n  Content-Type: %s\n%s", o.Key, o.LastModified.Local().Format(listTime),
