@@ -76,7 +76,7 @@ func newImportCommand(s *cli.Session) *cobra.Command {
 			switch {
 			case err != nil:
 				return err
-			case zipped != nil:
+			case zipped != nil: // a file needs no keys
 			case o.From.AccessKey == "":
 				return cli.Usagef("missing option --access-key")
 			case o.From.SecretKey == "":

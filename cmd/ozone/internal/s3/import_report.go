@@ -63,7 +63,7 @@ func (r *importReport) showStatus() {
 // clear removes the status from a terminal.
 func (r *importReport) clear() {
 	if r.terminal {
-		fmt.Fprint(r.status, "\r\x1b[K")
+		fmt.Fprint(r.status, "\r\x1b[K") // to the start of the line, and erase it
 	}
 }
 
@@ -107,7 +107,8 @@ func (r *importReport) close(err error, dryRun bool) {
 func importStatus(p *s3import.Progress, elapsed time.Duration) string {
 	copied := p.Copied.Load()
 	copiedBytes := p.CopiedBytes.Load()
-	done, doneBytes := copied+p.Present.Load(), copiedBytes+p.PresentBytes.Load()
+	done := copied + p.Present.Load()
+	doneBytes := copiedBytes + p.PresentBytes.Load()
 	total := p.Total.Load()
 	totalBytes := p.TotalBytes.Load()
 	counted := p.Counted.Load()
@@ -120,6 +121,7 @@ func importStatus(p *s3import.Progress, elapsed time.Duration) string {
 	}
 	status := fmt.Sprintf("%s of %s objects, %s of %s, %s", humanize.Comma(done), humanize.Comma(max(total, done)),
 		bytesText(doneBytes), bytesText(max(totalBytes, doneBytes)), rate)
+	// Small objects take their time by number, and large ones by size, so the longer estimate counts.
 	left := max(timeLeft(total-done, copied, elapsed), timeLeft(totalBytes-doneBytes, copiedBytes, elapsed))
 	if left > 0 {
 		status += fmt.Sprintf(", %s left", left)
