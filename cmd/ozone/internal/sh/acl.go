@@ -62,12 +62,12 @@ can allow and deny more, are not part of it.
 
 // aclOf returns Ozone's form of an ACL. The owner has all rights.
 func aclOf(ctx context.Context, owner string, acl *client.ACL, c cli.Cluster) ([]aclJSON, error) {
-	list := []aclJSON{{"USER", owner, "ACCESS", []string{"ALL"}}}
+	list := []aclJSON{{Type: "USER", Name: owner, ACLScope: "ACCESS", ACLList: []string{"ALL"}}}
 	if acl == nil {
 		return list, nil
 	}
 	for _, g := range acl.Grants {
-		entry := aclJSON{"WORLD", "", "ACCESS", rights(g.Permission)}
+		entry := aclJSON{Type: "WORLD", ACLScope: "ACCESS", ACLList: rights(g.Permission)}
 		if g.URI != "" && g.URI != identity.AllUsers {
 			entry.Type = "GROUP"
 			entry.Name = g.URI

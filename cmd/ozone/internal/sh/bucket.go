@@ -65,7 +65,8 @@ invalid or already taken in S3. In that case the command prints a warning, and o
 				err = ozerr.Wrap(ozerr.CodeOf(err), err, "bucket %s exists now, but with the default undo window",
 					a.Bucket)
 			}
-			if err != nil || (quota.Bytes == nil && quota.Objects == nil) {
+			hasQuota := quota.Bytes != nil || quota.Objects != nil
+			if err != nil || !hasQuota {
 				return err
 			}
 			_, err = c.SetQuota(ctx, client.UsageScope{Bucket: a.BucketRef()}, quota)

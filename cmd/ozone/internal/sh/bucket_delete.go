@@ -31,7 +31,8 @@ versions and its unfinished uploads.
 				return err
 			}
 			if recursive {
-				if err = checkNoSnapshots(b); err == nil && !yes {
+				err = checkNoSnapshots(b)
+				if err == nil && !yes {
 					err = cli.ConfirmBuckets(s, "the bucket "+a.Volume+"/"+a.Bucket+" with every key in it")
 				}
 				if err != nil {
@@ -57,8 +58,13 @@ func checkNoLink(ctx context.Context, c cli.Cluster, named cli.URI, b client.Buc
 	if named.Volume != cli.S3Volume {
 		return nil
 	}
-	if ofS3, err := isVolumeOfS3(ctx, c, b.Volume); err != nil || (ofS3 && b.LinkSource == "") {
+	ofS3, err := isVolumeOfS3(ctx, c, b.Volume)
+	if err != nil {
 		return err
+	}
+	// For a bucket of any other volume, /s3v/NAME counts as a link, even if both names are the same.
+	if ofS3 && b.LinkSource == "" {
+		return nil
 	}
 	return ozerr.New(ozerr.NotSupported, `%s is a link: "ozone sh bucket link" changes it, and deleting /%s/%s `+
 		"deletes the bucket with its link", named.Bucket, b.Volume, b.Ref().Bucket)
@@ -85,7 +91,8 @@ func emptyBucket(ctx context.Context, ref client.BucketRef, c cli.Cluster, bar c
 // deleteAllVersions deletes every version of every key. In a bucket without versioning each
 // key has one version, "null".
 func deleteAllVersions(ctx context.Context, ref client.BucketRef, c cli.Cluster, bar cli.Progress) error {
-	for next, more := (client.VersionListOptions{Limit: cli.ListPage}), true; more; {
+	next := client.VersionListOptions{Limit: cli.ListPage}
+	for more := true; more; {
 		page, err := c.ListVersions(ctx, ref, next)
 		if err != nil {
 			return err

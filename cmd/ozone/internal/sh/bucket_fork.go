@@ -37,7 +37,9 @@ settings.
 		if err != nil {
 			return err
 		}
-		o.Volume, o.Bucket, o.S3 = to.Volume, to.Bucket, to.Volume == cli.S3Volume
+		o.Volume = to.Volume
+		o.Bucket = to.Bucket
+		o.S3 = to.Volume == cli.S3Volume
 		o.Owner = cmp.Or(owner, source.Owner)
 		fork, err := c.ForkBucket(ctx, a.BucketRef(), o)
 		if err != nil {

@@ -35,12 +35,14 @@ func bucketJSONIn(volume string, b client.Bucket) bucketJSON {
 	if b.LinkSource == "" {
 		return j
 	}
+	// A linked bucket has two names: b.Name in S3, and b.LinkSource in its own volume.
 	if volume == cli.S3Volume {
 		j.VolumeName = volume
 		j.SourceVolume = b.Volume
 		j.SourceBucket = b.LinkSource
 	} else {
-		j.Name, j.S3Name = b.LinkSource, b.Name
+		j.Name = b.LinkSource
+		j.S3Name = b.Name
 	}
 	return j
 }

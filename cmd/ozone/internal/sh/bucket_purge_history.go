@@ -73,7 +73,8 @@ func purge(ctx context.Context, s *cli.Session, c cli.Cluster, ref client.Bucket
 		return err
 	}
 	fmt.Fprintf(s.Out, "Erased %s (%s).\n", counted(done.Objects, "soft-deleted object"), humanize.IBytes(done.Bytes))
-	if done.Bytes > 0 && done.Shared < done.Objects {
+	freesSpace := done.Bytes > 0 && done.Shared < done.Objects
+	if freesSpace {
 		fmt.Fprintln(s.Out, "The space returns within seconds if it is short. Otherwise that takes about six minutes "+
 			"(ozone.om.block.deleting.grace), and a restart of the metadata server begins the wait anew.")
 	}

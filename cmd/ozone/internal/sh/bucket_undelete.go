@@ -42,7 +42,7 @@ that were deleted earlier come back with --at, or with "ozone undo" afterwards.
 			if u.bucket, err = c.GetBucket(ctx, a.BucketRef(), ""); err != nil {
 				return err
 			}
-			u.options.At = cmp.Or(u.options.At, b.History.Full)
+			u.options.At = cmp.Or(u.options.At, b.History.Full) // by default, from before the bucket was emptied
 			u.options.DeletedID = b.ID
 			u.warnOfOlderVersions(b)
 			return u.confirmAndRestore(ctx)
@@ -109,7 +109,7 @@ func (u *undo) undelete(ctx context.Context, deleted client.Bucket, name string)
 	if err := u.describeUndeletedSettings(ctx); err != nil {
 		return err
 	}
-	u.options.At = cmp.Or(u.options.At, u.bucket.History.Full)
+	u.options.At = cmp.Or(u.options.At, u.bucket.History.Full) // by default, from before the bucket was emptied
 	u.options.DeletedBy = deleted.History.DeletedBy
 	if u.options.At.IsZero() {
 		return nil
@@ -120,7 +120,7 @@ func (u *undo) undelete(ctx context.Context, deleted client.Bucket, name string)
 	return ozerr.Wrap(ozerr.Internal, u.report(ctx, u.restore(ctx)), `"ozone undo" brings back the other keys`)
 }
 
-// deletedBuckets returns the deleted buckets with a name, and with an id unless it is 0: at least one.
+// deletedBuckets returns the deleted buckets with a name, or an error if there is none. An id other than 0 selects one.
 func deletedBuckets(ctx context.Context, c cli.Cluster, a cli.URI, id uint64) ([]client.Bucket, error) {
 	all, err := c.ListDeletedBuckets(ctx, a.BucketRef(), "")
 	all = slices.DeleteFunc(all, func(b client.Bucket) bool { return id != 0 && b.ID != id })

@@ -17,7 +17,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/undowarning"
 )
 
-const undoHelp = `The place is a bucket, a folder or one object. The period begins at --at, and ends at --until
+const undoHelp = `The scope is a bucket, a folder or one object. The period begins at --at, and ends at --until
 or now. Changes after the period stay. For one object without --at, its last content comes back.
 
 New objects stay unless you add --exact, and the bucket's settings stay unless you add --settings.
@@ -32,7 +32,7 @@ func NewUndoCommand(s *cli.Session) *cobra.Command {
 	cmd := u.define(&cobra.Command{
 		Use:   "undo <bucket>[/<folder-or-object>]",
 		Short: "Show what was deleted or overwritten in a bucket, and bring it back",
-		Long: `Restore the objects that were deleted or overwritten in a place and a period, after a preview.
+		Long: `Restore the objects that were deleted or overwritten in a scope and a period, after a preview.
 Without --at, list who has changed what; a line of that list fills in the period and the user.
 
 ` + undoHelp + `
@@ -64,16 +64,26 @@ for scripts: it does not ask for confirmation.
 // undo is one run of an undo command.
 type undo struct {
 	s                      *cli.Session
-	command                string
-	asks, yes, dryRun      bool
+	command                string // as it is printed in advice; "" for "ozone sh bucket undelete"
+	asks                   bool   // the command shows a preview and asks, unless yes is set
+	yes, dryRun            bool
 	settings, keepSettings bool
 	options                client.UndoOptions
-	isLine                 bool // the options are those of a line of the list of changes
+	isFromList             bool // the user has chosen the period from the list of change sets
 
 	store  cli.Cluster
-	place  cli.URI
+	scope  cli.URI
 	bucket client.Bucket
 }
+
+// isUndelete reports whether the undo is a part of "ozone sh bucket undelete".
+func (u *undo) isUndelete() bool { return u.command == "" }
+
+// needsConsent reports whether the user sees a preview and a question before anything is changed.
+func (u *undo) needsConsent() bool { return u.asks && !u.yes }
+
+// bucketExists reports whether a bucket has the name now. Otherwise only deleted buckets can have it.
+func (u *undo) bucketExists() bool { return u.bucket.ID != 0 }
 
 // define gives cmd the flags and the action of an undo.
 func (u *undo) define(cmd *cobra.Command) *cobra.Command {
@@ -97,6 +107,8 @@ func (u *undo) define(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
+// run finds the scope and the period of the undo, and carries it out. Without --at, the period begins before the last
+// loss of a single object, or else the user chooses it from a list. a is the parsed argument.
 func (u *undo) run(ctx context.Context, a cli.URI, argument string) error {
 	if u.options.At.IsZero() && !u.options.Until.IsZero() {
 		return cli.Usagef("--until needs --at")
@@ -106,8 +118,9 @@ func (u *undo) run(ctx context.Context, a cli.URI, argument string) error {
 		return err
 	}
 	u.options.By = by
-	err = u.findPlace(ctx, a, argument)
-	if err == nil && u.options.SingleKey && u.options.At.IsZero() {
+	err = u.findScope(ctx, a, argument)
+	wantsLastContent := u.options.SingleKey && u.options.At.IsZero()
+	if err == nil && wantsLastContent {
 		err = u.selectLastLoss(ctx)
 	}
 	missing := errors.Is(err, ozerr.BucketNotFound)
@@ -115,7 +128,7 @@ func (u *undo) run(ctx context.Context, a cli.URI, argument string) error {
 	case err != nil && !missing:
 		return err
 	case u.options.At.IsZero():
-		return u.choose(ctx, err)
+		return u.choose(ctx, err) // the list also has deleted buckets
 	case missing:
 		return ozerr.Wrap(ozerr.BucketNotFound, err, `use "ozone sh bucket undelete" for a deleted bucket`)
 	}
@@ -126,10 +139,11 @@ func (u *undo) run(ctx context.Context, a cli.URI, argument string) error {
 	if err = u.confirmAndRestore(ctx); err != nil && !errors.Is(err, ozerr.HistoryExpired) {
 		return err
 	}
-	return cmp.Or(u.checkSameBucket(ctx, u.place.BucketRef()), err)
+	// If the bucket is younger than the period, an earlier bucket with its name explains more than HistoryExpired does.
+	return cmp.Or(u.checkSameBucket(ctx, u.scope.BucketRef()), err)
 }
 
-// checkSameBucket returns an error if the name has belonged to another bucket since the moment. The undo has not
+// checkSameBucket returns an error if the name has belonged to another bucket since --at. The undo has not
 // brought back the objects of that bucket.
 func (u *undo) checkSameBucket(ctx context.Context, ref client.BucketRef) error {
 	at := u.options.At.Time
@@ -137,7 +151,8 @@ func (u *undo) checkSameBucket(ctx context.Context, ref client.BucketRef) error 
 		return nil
 	}
 	deleted, err := u.store.ListDeletedBuckets(ctx, ref, "")
-	if !slices.ContainsFunc(deleted, func(b client.Bucket) bool { return !b.History.Deleted.Before(at) }) {
+	wasDeletedSince := func(b client.Bucket) bool { return !b.History.Deleted.Before(at) }
+	if !slices.ContainsFunc(deleted, wasDeletedSince) {
 		return err
 	}
 	return ozerr.New(ozerr.HistoryExpired, `an earlier bucket with this name was deleted after that point in time, `+
@@ -173,9 +188,10 @@ const previewed = 10
 // confirmAndRestore shows what the undo would do and asks, if the command does that, and then carries it out.
 func (u *undo) confirmAndRestore(ctx context.Context) error {
 	if u.dryRun {
-		return u.report(ctx, u.preview(ctx, -1))
+		const noLimit = -1
+		return u.report(ctx, u.preview(ctx, noLimit))
 	}
-	if !u.asks || u.yes {
+	if !u.needsConsent() {
 		return u.report(ctx, u.restore(ctx))
 	}
 	preview := u.preview(ctx, previewed)
@@ -191,12 +207,15 @@ func (u *undo) confirmAndRestore(ctx context.Context) error {
 		u.options.Until = preview.began
 	}
 	done := u.restore(ctx)
-	err := u.report(ctx, done)
-	if err == nil && endsNow && (done.warnings.Has(undowarning.KeepsLater) || done.settings < preview.settings) {
+	if err := u.report(ctx, done); err != nil {
+		return err
+	}
+	keptLaterChanges := done.warnings.Has(undowarning.KeepsLater) || done.settings < preview.settings
+	if endsNow && keptLaterChanges {
 		return ozerr.New(ozerr.PreconditionFailed, "clients have made changes since the preview: if you need the "+
 			"earlier state, stop those clients and repeat the undo")
 	}
-	return err
+	return nil
 }
 
 func (u *undo) confirm() error {
@@ -212,19 +231,20 @@ func (u *undo) commandLine(o client.UndoOptions) string {
 	if o.DeletedID != 0 { // no flag expresses this
 		return "the same command"
 	}
-	place := bucketPath(u.bucket)
+	scope := bucketPath(u.bucket)
 	if o.SingleKey {
-		place = cli.ShellQuote(place + "/" + o.Prefix)
+		scope = cli.ShellQuote(scope + "/" + o.Prefix)
 		o.Prefix = ""
 	}
-	words := []string{cmp.Or(u.command, "ozone sh bucket undo"), place, "--at", o.At.String()}
+	words := []string{cmp.Or(u.command, "ozone sh bucket undo"), scope, "--at", o.At.String()}
 	if !o.Until.IsZero() {
 		words = append(words, "--until", o.Until.String())
 	}
-	for _, flag := range [][2]string{{"--prefix", o.Prefix}, {"--by", o.By}} {
-		if flag[1] != "" {
-			words = append(words, flag[0], cli.ShellQuote(flag[1]))
-		}
+	if o.Prefix != "" {
+		words = append(words, "--prefix", cli.ShellQuote(o.Prefix))
+	}
+	if o.By != "" {
+		words = append(words, "--by", cli.ShellQuote(o.By))
 	}
 	if o.Exact {
 		words = append(words, "--exact")
@@ -235,7 +255,7 @@ func (u *undo) commandLine(o client.UndoOptions) string {
 	if u.settings {
 		words = append(words, "--settings")
 	}
-	if om := cmp.Or(u.place.Host, u.s.NamedOM()); om != "" {
+	if om := cmp.Or(u.scope.Host, u.s.NamedOM()); om != "" {
 		words = append(words, "--om", cli.ShellQuote(om))
 	}
 	return strings.Join(words, " ")

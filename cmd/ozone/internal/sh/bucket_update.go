@@ -65,8 +65,11 @@ func newBucketUpdateCommand(s *cli.Session) *cobra.Command {
 // checkOwner returns an error if a secure store has no such user. In open mode, every name is a user.
 func checkOwner(ctx context.Context, s *cli.Session, c cli.Cluster, owner string) error {
 	secure, err := s.NeedsAdminKey()
-	if err != nil || !secure || owner == identity.Account {
+	if err != nil {
 		return err
+	}
+	if !secure || owner == identity.Account {
+		return nil
 	}
 	_, err = c.GetUser(ctx, client.UserQuery{Name: owner})
 	if errors.Is(err, ozerr.UserNotFound) {
@@ -80,7 +83,13 @@ func checkOwner(ctx context.Context, s *cli.Session, c cli.Cluster, owner string
 // window stands for the default, which may be shorter too.
 func confirmWindow(ctx context.Context, s *cli.Session, c cli.Cluster, ref client.BucketRef, to time.Duration) error {
 	b, err := c.GetBucket(ctx, ref, "")
-	if h := b.History; h != nil && h.Objects > 0 && h.Window > 0 && to < h.Window && (to >= 0 || !h.DefaultWindow) {
+	h := b.History
+	if h == nil || h.Objects == 0 {
+		return err
+	}
+	mayShrink := h.Window > 0 && to < h.Window
+	staysDefault := to < 0 && h.DefaultWindow
+	if mayShrink && !staysDefault {
 		return cli.Confirm(s, fmt.Sprintf("up to %s (%s) in the history of %s",
 			counted(h.Objects, "soft-deleted object"),
 			humanize.IBytes(h.Bytes), bucketPath(b)))

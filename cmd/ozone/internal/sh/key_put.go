@@ -24,7 +24,9 @@ An existing key is replaced after all bytes are stored. It prints nothing on suc
 
 The key gets an ETag, the MD5 of its bytes, so S3 clients can read and verify it.`,
 		RunE: s.OnURI(cli.ParseKey, func(ctx context.Context, a cli.URI, c cli.Cluster, args []string) error {
-			if info, err := os.Stat(args[0]); err == nil && info.Size() > 0 && strings.HasSuffix(a.Key, "/") {
+			info, err := os.Stat(args[0])
+			hasContent := err == nil && info.Size() > 0 // an empty key with a slash at the end is a valid folder
+			if hasContent && strings.HasSuffix(a.Key, "/") {
 				return cli.Usagef("the key %s names a folder: add the name of the file", a.Key)
 			}
 			return cli.StoreFile(ctx, s, c, args[0], a.KeyRef(), o)

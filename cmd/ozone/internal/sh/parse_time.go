@@ -12,14 +12,13 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 )
 
-// pointInTimeHelp says how moments are written.
+// pointInTimeHelp says how points in time are written.
 const pointInTimeHelp = `A point in time can also be the name of a snapshot. Times without a zone are local:
 
   10:05  10:05:30  "yesterday 18:00"  "15m ago"  "2 hours ago"  "2026-12-22 10:05"  2026-12-22T10:05:00Z`
 
-// parsePointInTime reads a time as people type it, or the name of a snapshot. Times of day and dates are in the zone of now.
-// A time of day is today's: one that has not come yet is more often meant for another zone than for yesterday. Text
-// with a colon or a space is never a name.
+// parsePointInTime reads a time as people type it, or the name of a snapshot. Times of day and dates are in the
+// zone of now. Text with a colon or a space is never a name.
 func parsePointInTime(text string, now time.Time) (client.PointInTime, error) {
 	if text != "" && !strings.ContainsAny(text, ": ") {
 		return client.ParsePointInTime(text), nil
@@ -27,8 +26,10 @@ func parsePointInTime(text string, now time.Time) (client.PointInTime, error) {
 	t, ok := ParseTime(strings.TrimSpace(text), now)
 	switch {
 	case !ok || t.IsZero():
-		return client.PointInTime{}, errors.New(`use a time such as 10:05, "15m ago" or 2026-12-22T10:05:00Z, or a snapshot`)
+		return client.PointInTime{}, errors.New(
+			`use a time such as 10:05, "15m ago" or 2026-12-22T10:05:00Z, or a snapshot`)
 	case t.After(now):
+		// A time of day that has not come yet is more often meant for another zone than for yesterday.
 		return client.PointInTime{}, errors.New("this is in the future: here it is " + localTime(now) +
 			`; times such as "5m ago" and "yesterday 18:00" work too`)
 	}
@@ -68,7 +69,8 @@ func localTime(t time.Time) string { return t.Format(localLayout) }
 
 // dayAndTime formats a recent time in the zone of now, in a form that parsePointInTime reads: "today 10:05:12".
 func dayAndTime(t, now time.Time) string {
-	switch t = t.In(now.Location()); t.Format(time.DateOnly) {
+	t = t.In(now.Location())
+	switch t.Format(time.DateOnly) {
 	case now.Format(time.DateOnly):
 		return "today " + t.Format(time.TimeOnly)
 	case now.AddDate(0, 0, -1).Format(time.DateOnly):
@@ -77,7 +79,7 @@ func dayAndTime(t, now time.Time) string {
 	return t.Format(time.DateTime)
 }
 
-// describePointInTime returns a moment for a sentence.
+// describePointInTime returns a point in time for a sentence.
 func describePointInTime(m client.PointInTime) string {
 	switch {
 	case m.Snapshot != "":
@@ -88,8 +90,8 @@ func describePointInTime(m client.PointInTime) string {
 	return m.String()
 }
 
-// pointInTimeFlag defines a flag for a moment.
+// pointInTimeFlag defines a flag for a point in time.
 func pointInTimeFlag(f *pflag.FlagSet, name string, m *client.PointInTime, usage string) {
 	parse := func(text string) (client.PointInTime, error) { return parsePointInTime(text, time.Now()) }
-	f.Var(cli.Parsed(m, "moment", "", parse), name, usage)
+	f.Var(cli.Parsed(m, "time", "", parse), name, usage)
 }

@@ -41,7 +41,7 @@ is printed.
   ozone sh snapshot create vol1/bucket1 before-upgrade
   ozone sh snapshot create vol1/bucket1 before-the-bug --at 10:05`,
 		RunE: s.OnURI(cli.ParseBucket, func(ctx context.Context, a cli.URI, c cli.Cluster, args []string) error {
-			name := strings.Join(args, "")
+			name := strings.Join(args, "") // one argument, or none
 			made, err := c.CreateSnapshot(ctx, a.BucketRef(), name, at)
 			if err == nil && name == "" {
 				_, err = fmt.Fprintln(s.Out, made.Name)
@@ -147,7 +147,7 @@ or between one and now. A renamed key is a deleted and a created one.
   ozone sh snapshot diff vol1/bucket1 monday tuesday
   ozone sh snapshot diff vol1/bucket1 "1h ago" --prefix holiday/`,
 		RunE: s.OnURI(cli.ParseBucket, func(ctx context.Context, a cli.URI, c cli.Cluster, args []string) error {
-			var pointsInTime [2]client.PointInTime
+			var pointsInTime [2]client.PointInTime // without [to], the second one stays zero, which means now
 			var err error
 			for i, text := range args {
 				if pointsInTime[i], err = parsePointInTime(text, time.Now()); err != nil {
@@ -160,10 +160,11 @@ or between one and now. A renamed key is a deleted and a created one.
 					return err
 				}
 			}
-			if err := c.Diff(ctx, a.BucketRef(), pointsInTime[0], pointsInTime[1], prefix, func(d client.Difference) error {
+			show := func(d client.Difference) error {
 				sign, kind := kindOf(d)
 				return list.Add(map[string]string{"diffType": kind, "sourcePath": "./" + d.Key}, sign+"\t./"+d.Key+"\n")
-			}); err != nil {
+			}
+			if err := c.Diff(ctx, a.BucketRef(), pointsInTime[0], pointsInTime[1], prefix, show); err != nil {
 				return err
 			}
 			return list.Close()
@@ -286,7 +287,8 @@ hourly-20261222-10 and daily-20261222, in UTC. With 0, none of that kind are tak
 		if b.History != nil && !f.Changed("daily") {
 			wanted.Daily = b.History.Schedule.Daily
 		}
-		if err == nil && (f.Changed("hourly") || f.Changed("daily")) {
+		isChange := f.Changed("hourly") || f.Changed("daily")
+		if err == nil && isChange {
 			_, err = c.SetBucket(ctx, a.BucketRef(), client.BucketChange{Schedule: &wanted}, "")
 		}
 		if err == nil {

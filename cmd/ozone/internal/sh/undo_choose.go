@@ -29,51 +29,43 @@ type incident struct {
 func (u *undo) incidents(ctx context.Context, ref client.BucketRef, o client.UndoOptions) ([]incident, error) {
 	deleted, err := u.store.ListDeletedBuckets(ctx, ref, "")
 	var all []incident
-	add := func(of *client.Bucket, suffix string) {
+	addChangeSets := func(deletedBucket *client.Bucket, suffix string) {
 		changeSets, failed := u.store.ListChangeSets(ctx, ref, o)
 		err = cmp.Or(err, failed)
-		for _, a := range changeSets {
-			a.Description += suffix
-			all = append(all, incident{ChangeSet: a, deleted: of})
+		for _, set := range changeSets {
+			set.Description += suffix
+			all = append(all, incident{ChangeSet: set, deleted: deletedBucket})
 		}
 	}
-	if u.bucket.ID != 0 {
-		add(nil, "")
+	if u.bucketExists() {
+		addChangeSets(nil, "")
 	}
 	for i, b := range deleted {
 		h := b.History
 		text := fmt.Sprintf("%s deleted the bucket (%s)", ompb.UserName(h.DeletedBy), humanize.IBytes(h.Bytes))
 		all = append(all, incident{client.ChangeSet{Description: text, Began: h.Deleted, At: h.Full}, &b})
-		if i == 0 || i == len(deleted)-1 { // an attacker can create and delete many more
+		// Only the last and the first deleted bucket are searched, because an attacker can create and delete many.
+		if i == 0 || i == len(deleted)-1 {
 			o.DeletedID = b.ID
-			add(&b, ", in the deleted bucket")
+			addChangeSets(&b, ", in the deleted bucket")
 		}
 	}
 	slices.SortStableFunc(all, func(a, b incident) int { return b.Began.Compare(a.Began) })
 	return all, err
 }
 
-// choose lists the incidents of a place, and undoes the one that the user chooses. missing is the error that says that
+// choose lists the incidents of a scope, and undoes the one that the user chooses. missing is the error that says that
 // the bucket does not exist now, or nil.
 func (u *undo) choose(ctx context.Context, missing error) error {
-	all, err := u.incidents(ctx, u.place.BucketRef(), u.options)
-	if err == nil && len(all) == 0 && missing == nil && !u.options.SingleKey {
-		err = u.checkUser(ctx)
-	}
-	name := cli.OneLine(strings.TrimSuffix(u.place.Bucket+"/"+u.options.Prefix, "/"))
+	all, err := u.incidents(ctx, u.scope.BucketRef(), u.options)
+	name := cli.OneLine(strings.TrimSuffix(u.scope.Bucket+"/"+u.options.Prefix, "/"))
 	switch {
 	case err != nil:
 		return err
 	case len(all) == 0 && missing != nil:
 		return missing
-	case len(all) == 0 && u.options.SingleKey:
-		return ozerr.New(ozerr.KeyNotFound, "the history has no earlier content of %s%s", name, u.ofUser())
-	case len(all) == 0 && (u.bucket.History == nil || u.bucket.History.Window == 0):
-		return u.s.Printf("Bucket %s has no undo window. With --at, you can go back to a snapshot.\n", u.place.Bucket)
 	case len(all) == 0:
-		fmt.Fprintf(u.s.Out, "The history of %s has no deleted or overwritten objects%s.\n"+
-			"To undo appends and new keys, use --at with --exact.\n", name, u.ofUser())
-		return u.printUnlisted(ctx)
+		return u.explainEmptyList(ctx, name)
 	}
 	fmt.Fprintf(u.s.Out, "Deleted and overwritten in %s (it is now %s):\n", name, time.Now().Format("15:04 MST"))
 	u.printList(all)
@@ -82,11 +74,12 @@ func (u *undo) choose(ctx context.Context, missing error) error {
 	}
 	fmt.Fprint(u.s.Out, "Undo which? ")
 	lines := bufio.NewReader(u.s.In)
-	u.s.In = lines // it may have read the next answer too
+	u.s.In = lines // the buffer may already hold the answer to the next question
 	answer, _ := lines.ReadString('\n')
 	fmt.Fprintln(u.s.Out)
 	n, err := strconv.Atoi(strings.TrimSpace(answer))
-	if err != nil || n < 1 || n > len(all) {
+	isListed := 1 <= n && n <= len(all)
+	if err != nil || !isListed {
 		return ozerr.New(ozerr.Canceled, "nothing was changed: answer with a number from the list, or use --at")
 	}
 	chosen := all[n-1]
@@ -96,9 +89,25 @@ func (u *undo) choose(ctx context.Context, missing error) error {
 	u.options.At = chosen.At
 	u.options.Until = chosen.Until
 	u.options.By = chosen.By
-	u.isLine = true
+	u.isFromList = true
 	fmt.Fprintf(u.s.Out, "Line %d stands for: %s\n", n, u.commandLine(u.options))
 	return u.confirmAndRestore(ctx)
+}
+
+// explainEmptyList says why there is nothing to choose in the scope with this name.
+func (u *undo) explainEmptyList(ctx context.Context, name string) error {
+	if u.options.SingleKey {
+		return ozerr.New(ozerr.KeyNotFound, "the history has no earlier content of %s%s", name, u.ofUser())
+	}
+	if err := u.checkUser(ctx); err != nil {
+		return err
+	}
+	if u.bucket.History == nil || u.bucket.History.Window == 0 {
+		return u.s.Printf("Bucket %s has no undo window. With --at, you can go back to a snapshot.\n", u.scope.Bucket)
+	}
+	fmt.Fprintf(u.s.Out, "The history of %s has no deleted or overwritten objects%s.\n"+
+		"To undo appends and new keys, use --at with --exact.\n", name, u.ofUser())
+	return u.printUnlisted(ctx)
 }
 
 func (u *undo) ofUser() string {
@@ -108,11 +117,13 @@ func (u *undo) ofUser() string {
 	return " from changes by " + cli.OneLine(u.options.By)
 }
 
+// printList prints a numbered line for each incident. A burst within a longer series names the line of that series.
 func (u *undo) printList(all []incident) {
 	for i, in := range all {
 		whole := slices.IndexFunc(all, func(other incident) bool {
-			return !other.IsPart && other.By == in.By &&
-				other.At.Index <= in.At.Index && in.Until.Index <= other.Until.Index
+			isSeriesOfSameUser := !other.IsPart && other.By == in.By
+			coversPeriod := other.At.Index <= in.At.Index && in.Until.Index <= other.Until.Index
+			return isSeriesOfSameUser && coversPeriod
 		})
 		if in.IsPart && whole >= 0 {
 			in.Description += fmt.Sprintf(", as part of line %d", whole+1)
@@ -130,11 +141,13 @@ func (u *undo) printUnlisted(ctx context.Context) error {
 	if h == nil {
 		return nil
 	}
-	if h.Oldest.After(u.bucket.Created.Add(time.Second)) && time.Since(h.Oldest) < h.Window {
+	beginsAfterCreation := h.Oldest.After(u.bucket.Created.Add(time.Second)) // points in time are whole seconds
+	isShorterThanWindow := time.Since(h.Oldest) < h.Window
+	if beginsAfterCreation && isShorterThanWindow {
 		fmt.Fprintf(u.s.Out, "The history is incomplete before %s, so earlier changes may be missing.\n",
 			dayAndTime(h.Oldest, time.Now()))
 	}
-	if u.options.Prefix != "" {
+	if u.options.Prefix != "" { // settings belong to the whole bucket
 		return nil
 	}
 	_, err := u.printSettingChanges(ctx)
@@ -147,7 +160,7 @@ func (u *undo) undoInDeletedBucket(ctx context.Context, in incident) error {
 		return cli.Usagef("that line is about a deleted bucket: undo it without --exact and --settings first")
 	}
 	u.options.At = in.At
-	if u.bucket.ID != 0 {
+	if u.bucketExists() {
 		fmt.Fprintln(u.s.Out, "The bucket exists again. It can get the missing objects, but keeps its settings.")
 		u.options.DeletedID = in.deleted.ID
 		u.warnOfOlderVersions(*in.deleted)

@@ -36,7 +36,7 @@ type outcome struct {
 	folders      []undowarning.Folder
 	staleTargets []string
 
-	settings       uint64 // that were taken back
+	settings       uint64 // that were reverted
 	namedSettings  bool
 	settingFailure error // the first one
 }
@@ -67,23 +67,26 @@ func (o *outcome) count(step *client.UndoStep, err error) {
 	}
 }
 
-// eachPage undoes the settings, and calls f with the steps of one page after the other. Meanwhile om plans the next
-// one.
+// eachPage undoes the settings, and then calls f with each page of om's plan for the objects, in order.
 func (u *undo) eachPage(ctx context.Context, preview bool, f func(*outcome, []client.UndoStep) error) *outcome {
 	result := &outcome{preview: preview, undone: map[string]uint64{}}
 	if result.err = u.undoSettings(ctx, result); result.err != nil {
 		return result
 	}
+	// f works on one page in the background while om plans the next. result is touched only after running.Wait.
 	var running errgroup.Group
 	o := u.options
 	o.AcceptIncomplete = true
 	o.ByAdministrator = true
-	for more := true; more; more = len(o.After) > 0 {
+	for more := true; more; {
 		plan, err := u.store.PlanUndo(ctx, u.bucket.Ref(), o)
-		if result.err = cmp.Or(running.Wait(), err); result.err != nil {
+		previousErr := running.Wait()
+		result.err = cmp.Or(previousErr, err)
+		if result.err != nil {
 			return result
 		}
 		o.After = plan.Next
+		more = len(plan.Next) > 0
 		result.began = plan.Began
 		result.warnings.Add(plan.Warnings...)
 		result.folders = plan.Folders
@@ -95,14 +98,16 @@ func (u *undo) eachPage(ctx context.Context, preview bool, f func(*outcome, []cl
 	return result
 }
 
-// preview lists the first changes that the undo would take back; with a negative limit, all.
+// preview lists the first changes that the undo would revert; with a negative limit, all.
 func (u *undo) preview(ctx context.Context, limit int) *outcome {
 	listed := 0
 	now := time.Now()
-	result := u.eachPage(ctx, true, func(o *outcome, steps []client.UndoStep) error {
+	const isPreview = true
+	result := u.eachPage(ctx, isPreview, func(o *outcome, steps []client.UndoStep) error {
 		for i := range steps {
 			step := &steps[i]
-			if listed++; limit < 0 || listed <= limit {
+			listed++
+			if limit < 0 || listed <= limit {
 				fmt.Fprintf(u.s.Out, "  %-11s  %s  %s  %s\n", step.Change(), dayAndTime(step.Changed, now),
 					cli.OneLine(step.ChangedBy), cli.OneLine(step.Version.Key))
 			}
@@ -120,8 +125,10 @@ func (u *undo) preview(ctx context.Context, limit int) *outcome {
 func (u *undo) restore(ctx context.Context) *outcome {
 	bar := cli.NewCounter(u.s.Err, -1, "undo "+u.bucket.Name)
 	defer bar.Close()
-	return u.eachPage(ctx, false, func(o *outcome, steps []client.UndoStep) error {
+	const isPreview = false
+	return u.eachPage(ctx, isPreview, func(o *outcome, steps []client.UndoStep) error {
 		done, err := u.store.Restore(ctx, u.bucket.Ref(), steps, "")
+		// The command that reverses the undo needs its period: from the first page with a change to the last.
 		o.before = cmp.Or(o.before, done.Before)
 		o.after = cmp.Or(done.After, o.after)
 		o.by = cmp.Or(o.by, done.By)
@@ -138,13 +145,15 @@ const incompleteText = "nothing more is left: versions may have left the undo wi
 // report prints an outcome, also that of an undo which has ended early. It returns an error unless all is undone.
 func (u *undo) report(ctx context.Context, o *outcome) error {
 	if errors.Is(o.err, ozerr.DiskFull) && u.options.Exact {
-		o.err = ozerr.Wrap(ozerr.DiskFull, o.err, "there is no room for --exact; without it, the objects come back")
+		o.err = ozerr.Wrap(ozerr.DiskFull, o.err, "there is no space for --exact; without it, the objects come back")
 	}
 	if o.err != nil && o.changes() == 0 {
 		return o.err
 	}
 	found := o.changes()+o.raced+o.failed > 0
-	if !found && u.verdict(o) == nil && !o.warnings.Has(undowarning.Uploads) { // those are uploads of the user
+	// A misspelt --by finds nothing, and must not look like success. Unfinished uploads prove that the user exists.
+	userIsKnown := found || o.warnings.Has(undowarning.Uploads)
+	if !userIsKnown && u.verdict(o) == nil {
 		if err := u.checkUser(ctx); err != nil {
 			return err
 		}
@@ -160,9 +169,10 @@ func (u *undo) report(ctx context.Context, o *outcome) error {
 	}
 	u.printWarnings(o.warnings)
 	u.printNewerObjects(o.folders)
+	followsPreview := !o.preview && u.needsConsent() // the preview has mentioned the earlier changes already
 	if !found && !o.warnings.Has(undowarning.Taken) {
 		o.err = u.hint(ctx)
-	} else if o.err == nil && (o.preview || u.yes || !u.asks) { // the user sees it only once
+	} else if o.err == nil && !followsPreview {
 		o.err = u.mentionEarlierChanges(ctx)
 	}
 	return u.verdict(o)
@@ -170,6 +180,9 @@ func (u *undo) report(ctx context.Context, o *outcome) error {
 
 // verdict returns an error unless all is undone.
 func (u *undo) verdict(o *outcome) error {
+	isExactForAllUsers := u.options.Exact && u.options.By == ""
+	hasRaced := o.raced > 0 && !o.preview
+	isMerge := u.options.DeletedID != 0
 	switch {
 	case o.err != nil:
 		return ozerr.Wrap(ozerr.CodeOf(o.err), o.err, "the undo is not complete; continue it with %s",
@@ -177,10 +190,10 @@ func (u *undo) verdict(o *outcome) error {
 	case o.failure != nil:
 		return ozerr.Wrap(ozerr.CodeOf(o.failure), o.failure, "%s cannot be undone", counted(o.failed, "change"))
 	case o.settingFailure != nil:
-		return ozerr.Wrap(ozerr.CodeOf(o.settingFailure), o.settingFailure, "settings cannot be taken back")
-	case o.warnings.Has(undowarning.Taken) && u.command != "": // a merge asks only for the missing keys
+		return ozerr.Wrap(ozerr.CodeOf(o.settingFailure), o.settingFailure, "settings cannot be reverted")
+	case o.warnings.Has(undowarning.Taken) && !u.isUndelete(): // a merge asks only for the missing keys
 		return ozerr.New(ozerr.InvalidBucketState, "this brings them back under another name: %s", u.undeleteCommand())
-	case o.warnings.Has(undowarning.Incomplete) && u.options.Exact && u.options.By == "":
+	case o.warnings.Has(undowarning.Incomplete) && isExactForAllUsers:
 		return ozerr.New(ozerr.HistoryExpired, "%s; so keys that seem to be newer were not deleted. "+
 			"Add --by USER to delete those of one user", incompleteText)
 	case len(o.staleTargets) > 0:
@@ -189,7 +202,7 @@ func (u *undo) verdict(o *outcome) error {
 	case o.warnings.Has(undowarning.Incomplete), o.warnings.Has(undowarning.LostVersions),
 		o.warnings.Has(undowarning.LostNewObjects):
 		return ozerr.New(ozerr.HistoryExpired, incompleteText)
-	case o.raced > 0 && !o.preview && u.options.DeletedID == 0:
+	case hasRaced && !isMerge:
 		return ozerr.New(ozerr.PreconditionFailed, "clients have written keys during the undo, such as %s: if you "+
 			"need the earlier objects, stop those clients and repeat the undo", cli.OneLine(o.firstRaced))
 	case o.warnings.Has(undowarning.Newer) && u.options.SingleKey:
@@ -207,6 +220,7 @@ func (u *undo) undeleteCommand() string {
 		u.bucket.Name)
 }
 
+// summarize prints the counts of an outcome, and the command that reverses the undo.
 func (u *undo) summarize(o *outcome) {
 	out := u.s.Out
 	restored := "Restored"
@@ -236,7 +250,8 @@ func (u *undo) summarize(o *outcome) {
 	if o.raced > 0 {
 		fmt.Fprintf(out, "Skipped %s that changed during the undo.\n", keyCount(o.raced))
 	}
-	if o.changes() > 0 && !o.preview && u.command != "" {
+	hasChanged := o.changes() > 0 && !o.preview
+	if hasChanged && !u.isUndelete() {
 		back := client.UndoOptions{At: o.before, Until: o.after, By: o.by, Exact: true}
 		back.Prefix = u.options.Prefix
 		back.SingleKey = u.options.SingleKey

@@ -15,13 +15,13 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// undoSettings prints the changes of the bucket's settings, and with --settings takes them back. It comes before the
-// objects, so that no policy, lifecycle rule or default retention of an attacker applies to these.
+// undoSettings prints the changes of the bucket's settings, and with --settings reverts them. It comes before the
+// objects, so that no policy, lifecycle rule or default retention of an attacker applies to the restored objects.
 func (u *undo) undoSettings(ctx context.Context, o *outcome) error {
 	if u.options.DeletedID != 0 {
 		return u.compareWithDeleted(ctx)
 	}
-	if u.command == "" || u.options.At.Emptied { // a deleted bucket is filled again
+	if u.isUndelete() || u.options.At.Emptied { // a deleted bucket is filled again
 		return nil
 	}
 	ref := u.bucket.Ref()
@@ -31,7 +31,10 @@ func (u *undo) undoSettings(ctx context.Context, o *outcome) error {
 		return err
 	}
 	if !dryRun && len(plan.Steps) > 0 {
-		o.before.Index, o.after.Index, o.by = plan.BeforeIndex, plan.AfterIndex, client.Caller(ctx)
+		o.before.Index = plan.BeforeIndex
+		o.after.Index = plan.AfterIndex
+		o.by = client.Caller(ctx)
+		// Later advice depends on the settings that the bucket has now.
 		if u.bucket, err = u.store.GetBucket(ctx, ref, ""); err != nil {
 			return err
 		}
@@ -43,7 +46,8 @@ func (u *undo) undoSettings(ctx context.Context, o *outcome) error {
 		fmt.Fprintf(u.s.Out, "Setting %q, changed %s by %s, %s.\n", step.Setting,
 			dayAndTime(time.Unix(0, step.ChangedNs), time.Now()), cli.OneLine(strings.Join(step.Users, " and ")),
 			o.countSetting(step))
-		if step.Setting == bucketsetting.Rules && !dryRun && step.Stays == "" {
+		isReverted := !dryRun && step.Stays == ""
+		if isReverted && step.Setting == bucketsetting.Rules {
 			fmt.Fprintf(u.s.Out, "To send what was written under the other rules: ozone replicate resync %s\n",
 				u.bucket.Name)
 		}
@@ -52,7 +56,8 @@ func (u *undo) undoSettings(ctx context.Context, o *outcome) error {
 		fmt.Fprintf(u.s.Out, "What other callers have done under these settings stays; "+
 			"\"ozone undo %s\" lists it.\n", u.bucket.Name)
 	}
-	if o.preview && o.settings > 0 && u.options.By == "" {
+	wouldRevert := o.preview && o.settings > 0
+	if wouldRevert && u.options.By == "" {
 		fmt.Fprintln(u.s.Out, "If you have corrected a setting yourself since then, use --by.")
 	}
 	if plan.KnownFromNs != 0 && u.settings {
@@ -65,13 +70,14 @@ func (u *undo) undoSettings(ctx context.Context, o *outcome) error {
 	return nil
 }
 
-const locksHint = `An undo does not take back changes of locks; "ozone admin locks list" shows who has made some.
+const locksHint = `An undo does not revert changes of locks; "ozone admin locks list" shows who has made some.
 For a stolen key, run "ozone admin locks release ACCESS-KEY" within a day, and repeat the undo if it has failed.`
 
 // compareWithDeleted names the settings in which the bucket differs from the deleted one whose objects it is to get.
 // An attacker may have created it, so a difference is an error unless the administrator keeps the settings.
 func (u *undo) compareWithDeleted(ctx context.Context) error {
-	found, err := u.store.UndoSettings(ctx, u.bucket.Ref(), u.options, true)
+	const dryRun = true
+	found, err := u.store.UndoSettings(ctx, u.bucket.Ref(), u.options, dryRun)
 	if err != nil {
 		return err
 	}
@@ -83,7 +89,7 @@ func (u *undo) compareWithDeleted(ctx context.Context) error {
 	fmt.Fprintf(u.s.Out, "The deleted bucket has had other settings: %s.\n", strings.Join(found.Differing, ", "))
 	trusted := u.keepSettings
 	consent := "add --keep-settings"
-	if u.command == "" { // a merge has no such flag
+	if u.isUndelete() { // a merge has no such flag
 		fmt.Fprintln(u.s.Out, "The present settings will apply to the restored objects, and may open them to others.")
 		trusted = u.confirm() == nil
 		consent = "answer 'yes'"
@@ -104,18 +110,19 @@ func (o *outcome) countSetting(step *ompb.SettingsUndo_Step) string {
 	}
 	if err := ozerr.FromProto(step.Error); err != nil {
 		o.settingFailure = cmp.Or(o.settingFailure, err)
-		return "cannot be taken back: " + cli.OneLine(err.Error())
+		return "cannot be reverted: " + cli.OneLine(err.Error())
 	}
 	o.settings++
 	if o.preview {
-		return "would be taken back"
+		return "would be reverted"
 	}
-	return "is taken back"
+	return "is reverted"
 }
 
 // printSettingChanges prints who has changed settings of the bucket, and returns the names of those settings.
 func (u *undo) printSettingChanges(ctx context.Context) (names []string, err error) {
-	list, err := u.store.UndoSettings(ctx, u.bucket.Ref(), client.UndoOptions{}, true)
+	const dryRun = true
+	list, err := u.store.UndoSettings(ctx, u.bucket.Ref(), client.UndoOptions{}, dryRun)
 	for _, user := range slices.Backward(list.GetUsers()) {
 		fmt.Fprintf(u.s.Out, "Since %s, %s changed settings: %s.\n",
 			dayAndTime(time.Unix(0, user.First.DateNs), time.Now()), cli.OneLine(user.First.User),
@@ -128,8 +135,8 @@ func (u *undo) printSettingChanges(ctx context.Context) (names []string, err err
 	return names, err
 }
 
-// describeUndeletedSettings names the recent settings of a bucket that is back, which an attacker may have made, and
-// the replication that is not back.
+// describeUndeletedSettings prints the recent changes of an undeleted bucket's settings, because an attacker may have
+// made them. It also warns that replication does not come back with the bucket.
 func (u *undo) describeUndeletedSettings(ctx context.Context) error {
 	changed, err := u.printSettingChanges(ctx)
 	if slices.ContainsFunc(changed, survivesDeletion) {
@@ -163,6 +170,7 @@ func (u *undo) confirmLaterSettings(ctx context.Context) error {
 	if u.confirm() == nil {
 		return nil
 	}
+	// The undo ends here. These two fields only shape the command in the advice.
 	u.command = "ozone undo"
 	u.settings = true
 	return ozerr.New(ozerr.Canceled, "the bucket is still empty. To revert its settings and restore its objects: %s",

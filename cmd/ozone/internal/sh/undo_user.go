@@ -28,6 +28,7 @@ func (u *undo) checkUser(ctx context.Context) error {
 		`--by needs a name as "ozone undo %s" lists it`, u.options.By, u.bucket.Name, bucketPath(u.bucket))
 }
 
+// isInIAM reports whether --by names an existing user or role.
 func (u *undo) isInIAM(ctx context.Context) (bool, error) {
 	if strings.HasPrefix(u.options.By, ompb.RolePrefix) {
 		state, err := u.store.IAM(ctx, 0)
@@ -42,7 +43,8 @@ func (u *undo) isInIAM(ctx context.Context) (bool, error) {
 }
 
 func (u *undo) hasChangedSettings(ctx context.Context) (bool, error) {
-	list, err := u.store.UndoSettings(ctx, u.bucket.Ref(), client.UndoOptions{}, true)
+	const dryRun = true
+	list, err := u.store.UndoSettings(ctx, u.bucket.Ref(), client.UndoOptions{}, dryRun)
 	for _, user := range list.GetUsers() {
 		if user.First.User == u.options.By {
 			return true, nil
@@ -51,9 +53,10 @@ func (u *undo) hasChangedSettings(ctx context.Context) (bool, error) {
 	return false, err
 }
 
-// hasChangedObjects also searches the earlier buckets with the same name.
+// hasChangedObjects reports whether the user of --by has changed objects in the bucket, or in a deleted bucket with
+// the same name.
 func (u *undo) hasChangedObjects(ctx context.Context) (bool, error) {
-	deleted, err := u.store.ListDeletedBuckets(ctx, u.place.BucketRef(), "")
+	deleted, err := u.store.ListDeletedBuckets(ctx, u.scope.BucketRef(), "")
 	if err != nil {
 		return false, err
 	}

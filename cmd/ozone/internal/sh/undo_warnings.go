@@ -38,7 +38,7 @@ func (u *undo) printNewerObjects(folders []undowarning.Folder) {
 		fmt.Fprintf(u.s.Out, "To return %s to how it was, without the newer objects of any user: %s\n",
 			cli.OneLine(folder.Title()), u.commandWithPreview(exact))
 	}
-	if u.isLine && len(folders) > 0 { // the files that a job wrote before its first deletion are not newer
+	if u.isFromList && len(folders) > 0 { // the files that a job wrote before its first deletion are not newer
 		fmt.Fprintln(u.s.Out, "If a job wrote new files before it deleted the old ones, as a compaction does, "+
 			"use --exact with an --at from before that job.")
 	}
@@ -46,7 +46,7 @@ func (u *undo) printNewerObjects(folders []undowarning.Folder) {
 
 // commandWithPreview returns the command for another undo of the bucket's objects, which asks before it acts.
 func (u *undo) commandWithPreview(o client.UndoOptions) string {
-	other := undo{s: u.s, command: "ozone undo", place: u.place, bucket: u.bucket}
+	other := undo{s: u.s, command: "ozone undo", scope: u.scope, bucket: u.bucket}
 	return other.commandLine(o)
 }
 
@@ -101,7 +101,8 @@ func alsoIgnoringPublicACLs(present *client.PublicAccessBlock) string {
 func (u *undo) adviceForChangedKeys(w undowarning.Warning) string {
 	ofAll := client.UndoOptions{At: u.options.At, Prefix: u.options.Prefix, Exact: u.options.Exact}
 	caution := "\nRead its preview: it reverts the changes of all users until now, also to other keys."
-	if w.Count == 1 && cli.OneLine(w.First) == w.First {
+	isPrintable := cli.OneLine(w.First) == w.First
+	if w.Count == 1 && isPrintable {
 		ofAll.Prefix = w.First
 		ofAll.SingleKey = true
 		caution = ""
@@ -109,13 +110,14 @@ func (u *undo) adviceForChangedKeys(w undowarning.Warning) string {
 	return "\nTo revert the later changes too: " + u.commandWithPreview(ofAll) + caution
 }
 
-// adviceForWorkFiles names a command for those who cannot simply repeat theirs with --all, as after an undelete.
+// adviceForWorkFiles says how to bring back the lock files and temporary files that an undo leaves out. An undelete
+// cannot be repeated with --all, so it gets another command.
 func (u *undo) adviceForWorkFiles() string {
 	switch {
-	case u.options.DeletedID != 0:
+	case u.options.DeletedID != 0: // a merge from a deleted bucket
 		return fmt.Sprintf(` To bring them back, choose the line of the deleted bucket in "ozone undo %s --all".`,
 			bucketPath(u.bucket))
-	case u.options.DeletedBy != "":
+	case u.options.DeletedBy != "": // an undelete
 		return "\nTo bring them back: " + u.commandLine(client.UndoOptions{At: u.options.At, LockFiles: true})
 	}
 	return " --all brings them back."

@@ -43,7 +43,8 @@ func newVolumeCreateCommand(s *cli.Session) *cobra.Command {
   ozone sh volume create vol1 --space-quota 10GB`,
 		RunE: s.OnURI(cli.ParseVolume, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
 			err := c.CreateVolume(ctx, a.Volume, owner)
-			if err != nil || (quota.Bytes == nil && quota.Objects == nil) {
+			hasQuota := quota.Bytes != nil || quota.Objects != nil
+			if err != nil || !hasQuota {
 				return err
 			}
 			_, err = c.SetQuota(ctx, client.UsageScope{Volume: a.Volume}, quota)
@@ -161,6 +162,7 @@ func checkNoSnapshotsInVolume(ctx context.Context, volume string, c cli.Cluster)
 // keys are written meanwhile.
 func deleteBuckets(ctx context.Context, volume string, threads int, c cli.Cluster, bar cli.Progress) error {
 	for more := true; more; {
+		// Each listing starts at the beginning, because the buckets of the page before are gone.
 		page, truncated, err := c.ListBuckets(ctx, client.ListBucketsOptions{Volume: volume, Limit: cli.ListPage})
 		if err != nil {
 			return err
