@@ -48,13 +48,14 @@ func executeLines(ctx context.Context, outer *cli.Session, lines []string) error
 func splitWords(line string) ([]string, error) {
 	var words []string
 	var word strings.Builder
-	var quote rune
+	var quote rune // the open quotation mark, or 0
 	inWord := false
-	for _, r := range line + " " {
+	for _, r := range line + " " { // the space ends the last word
+		isQuote := r == '"' || r == '\''
 		switch {
 		case quote != 0 && r == quote:
 			quote = 0
-		case quote == 0 && (r == '"' || r == '\''):
+		case quote == 0 && isQuote:
 			quote = r
 			inWord = true
 		case quote != 0 || !unicode.IsSpace(r):

@@ -104,7 +104,7 @@ func flagError(cmd *cobra.Command, err error) error {
 		if use := insteadOfFlags()[missing.GetSpecifiedName()]; use != "" {
 			flag := "--" + missing.GetSpecifiedName()
 			if missing.GetSpecifiedShortnames() != "" {
-				flag = flag[1:]
+				flag = "-" + missing.GetSpecifiedName()
 			}
 			return ozerr.New(ozerr.NotSupported, "%s %s: %s", cmd.CommandPath(), flag, use)
 		}

@@ -50,20 +50,22 @@ func execute(ctx context.Context, s *cli.Session, root *cobra.Command, args []st
 // "admin om decommission -nodeid ID", and those of getconf without a dash.
 func longFlags(args []string) []string {
 	args = slices.Clone(args)
-	for i, a := range args {
-		name, value, has := strings.Cut(a, "=")
-		if i > 0 && args[i-1] == "getconf" && !strings.HasPrefix(name, "-") {
+	commandOfFlag := map[string]string{
+		"-confKey": "getconf", "-ozonemanagers": "getconf", "-storagecontainermanagers": "getconf",
+		"-nodeid": "admin", "-hostname": "admin", "-id": "admin",
+	}
+	for i, arg := range args {
+		name, value, hasValue := strings.Cut(arg, "=")
+		followsGetconf := i > 0 && args[i-1] == "getconf"
+		if followsGetconf && !strings.HasPrefix(name, "-") {
 			name = "-" + name
 		}
-		group, known := map[string]string{
-			"-confKey": "getconf", "-ozonemanagers": "getconf", "-storagecontainermanagers": "getconf",
-			"-nodeid": "admin", "-hostname": "admin", "-id": "admin",
-		}[name]
-		if !known || !slices.Contains(args[:i], group) {
+		command, known := commandOfFlag[name]
+		if !known || !slices.Contains(args[:i], command) {
 			continue
 		}
-		args[i] = "-" + name
-		if has {
+		args[i] = "-" + name // cobra needs two dashes
+		if hasValue {
 			args[i] += "=" + value
 		}
 	}

@@ -127,14 +127,14 @@ func TestUndoTakesBackSettings(t *testing.T) {
 	w.set("thief", policyChange(""), policyChange("public"), client.BucketChange{NoPublicAccessBlock: true},
 		client.BucketChange{ACL: &client.ACL{}}, client.BucketChange{Encryption: &client.DefaultEncryption{Algorithm: "AES256"}})
 	w.ozone("undo photos", "", 0, "thief changed settings: policy, ACL")
-	w.ozone("undo photos --at before --settings", "no\n", 255, "by thief, would be taken back")
+	w.ozone("undo photos --at before --settings", "no\n", 255, "by thief, would be reverted")
 	for _, flag := range []string{"", "--exact", "--settings --by alice"} {
 		w.ozone("undo photos --at before -y "+flag, "", 0, "by thief, stays")
 	}
 	w.ozone("undo photos --at 1h --settings -y", "", 0, "did not exist")
 	w.wantPolicy("public")
 
-	out := w.ozone("undo photos --at before --by thief --settings", "yes\n", 0, "by thief, is taken back")
+	out := w.ozone("undo photos --at before --by thief --settings", "yes\n", 0, "by thief, is reverted")
 	w.wantPolicy("good")
 	w.ozone("undo photos --at before --settings -y", "", 0, "Nothing to undo")
 	_, back, _ := strings.Cut(strings.ReplaceAll(out, "'", ""), "undo back: ozone ")

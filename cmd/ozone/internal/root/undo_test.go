@@ -233,7 +233,7 @@ func TestUndoRefusesAPolicyForAnEarlierName(t *testing.T) {
 	w.set("alice", policyChange(fmt.Sprintf(deny, "photos")))
 	w.ozone("sh snapshot create s3v/photos before", "", 0)
 	w.set("alice", policyChange(""))
-	w.ozone("undo photos --at before -y --settings", "", 0, "is taken back")
+	w.ozone("undo photos --at before -y --settings", "", 0, "is reverted")
 	w.set("alice", policyChange(""), client.BucketChange{S3Name: "pictures"})
 	w.ref = client.S3Bucket("pictures")
 	w.set("alice", policyChange(fmt.Sprintf(deny, "pictures")))
