@@ -43,9 +43,15 @@ func TestTrialFindsTheOneKeyThatOneGatewayLacks(t *testing.T) {
 				}
 				return trials.Poll(question, []*ompb.AnnounceGateway{{Name: "good"}, {Name: "slow"}}), nil
 			})
-			if err != nil || len(failures) != 1 || failures[0].Key != unreadable ||
-				!slices.Equal(failures[0].Gateways, []string{"slow"}) {
-				t.Errorf("%s: %v, %v", name, failures, err)
+			switch {
+			case err != nil:
+				t.Errorf("%s: %v", name, err)
+			case len(failures) != 1:
+				t.Errorf("%s: got the failures %v, want one", name, failures)
+			case failures[0].Key != unreadable:
+				t.Errorf("%s: the key %v has failed, want %v", name, failures[0].Key, unreadable)
+			case !slices.Equal(failures[0].Gateways, []string{"slow"}):
+				t.Errorf("%s: the key has failed on %v, want [slow]", name, failures[0].Gateways)
 			}
 		})
 	}

@@ -1,8 +1,6 @@
 package access
 
 import (
-	"slices"
-
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
@@ -25,8 +23,8 @@ func (a *Control) AllowFork(r *request.Request, on *request.Resource, source cli
 	if err := decide(r, "s3:GetObject", source.Owner); err != nil {
 		return err
 	}
-	// Rights to an object depend on its owner: the bucket's owner, the caller, or anyone else, for whom one stands.
-	const stranger = "another user" // no user has this name
+	// Rights to an object depend on its owner: the bucket's owner, the caller, or any other user.
+	const stranger = "another user" // stands for all other users; no user has this name
 	readable := []string{source.Owner}
 	for _, owner := range []string{r.CallerName(), stranger} {
 		if decide(r.Unrecorded(), "s3:GetObject", owner) == nil {
@@ -36,7 +34,8 @@ func (a *Control) AllowFork(r *request.Request, on *request.Resource, source cli
 	for _, owner := range readable {
 		o.NoTags = o.NoTags || decide(r.Unrecorded(), "s3:GetObjectTagging", owner) != nil
 	}
-	if !slices.Contains(readable, stranger) {
+	readsAllOwners := readable[len(readable)-1] == stranger
+	if !readsAllOwners {
 		o.Owners = append(readable, "", identity.Anonymous, identity.Account) // these count as the bucket's owner
 	}
 	return nil

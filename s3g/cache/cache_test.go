@@ -100,8 +100,14 @@ func TestUsers(t *testing.T) {
 			step.change()
 		}
 		got, err := l.Get(t.Context(), step.name)
-		if got != step.want || !errors.Is(err, step.err) || a.count() != step.asked {
-			t.Fatalf("%+v: %q, %v after %d questions", step, got, err, a.count())
+		if !errors.Is(err, step.err) {
+			t.Fatalf("%+v: got the error %v, want %v", step, err, step.err)
+		}
+		if got != step.want {
+			t.Fatalf("%+v: got %q, want %q", step, got, step.want)
+		}
+		if a.count() != step.asked {
+			t.Fatalf("%+v: got %d lookups, want %d", step, a.count(), step.asked)
 		}
 	}
 }

@@ -42,8 +42,9 @@ func (k *Service) customerKey(r *request.Request, prefix string) (*CustomerKey, 
 	bad := func(header, value, why string) error {
 		return s3err.Argument(strings.ToLower(prefix)+header, request.Text(value), why)
 	}
+	hasKeyHeader := key != "" || sum != ""
 	switch {
-	case algorithm+key+sum == "":
+	case algorithm == "" && !hasKeyHeader:
 		return nil, nil
 	case !r.Client.TLS && !k.cfg.CustomerKeysOverHTTP:
 		return nil, s3err.InvalidRequest.With("Requests specifying Server Side Encryption with Customer provided " +

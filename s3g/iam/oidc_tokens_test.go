@@ -66,7 +66,7 @@ func TestHangingProvider(t *testing.T) {
 			}
 			if resp, err := f.RoundTrip(r); err == nil {
 				_ = resp.Body.Close()
-				t.Error("there is a response")
+				t.Errorf("got a response with the status %d, want an error", resp.StatusCode)
 			}
 		}
 		for range 1000 {

@@ -31,8 +31,7 @@ func (r *rootCredentials) proofIn(m Mark) string {
 	return r.proof(m.Time.UTC().Format(time.RFC3339Nano))
 }
 
-// proof returns a hash that shows whether the password has changed. Because it is stored, it is slow to compute, and
-// too short to confirm the guess of a good password.
+// proof returns a hash that shows whether the password has changed. It is slow to compute, and therefore cached.
 func (r *rootCredentials) proof(salt string) string {
 	cached, _ := r.proofs.Load(salt)
 	proof, ok := cached.(string)

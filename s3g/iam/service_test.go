@@ -23,8 +23,14 @@ func TestConflictsDelayOnly(t *testing.T) {
 func TestPagesAreComputedAlone(t *testing.T) {
 	c, computed := &call{Request: &Request{Form: url.Values{"Marker": {"1000000"}}}}, 0
 	result, err := c.pageOf("Results", 2_000_000, func(int) fields { computed++; return nil })
-	if err != nil || computed != 100 || result[2].value != "1000100" {
-		t.Errorf("%d results were computed: %v %v", computed, result[1:], err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if computed != 100 {
+		t.Errorf("%d results were computed, want 100", computed)
+	}
+	if got := result[2].value; got != "1000100" {
+		t.Errorf("got the marker %v, want 1000100", got)
 	}
 }
 

@@ -158,8 +158,14 @@ func FuzzDeny(f *testing.F) {
 		body := a.answer.Body.String()
 		reads := strings.Contains(body, "guarded") && a.answer.Code == http.StatusOK &&
 			!strings.HasPrefix(operation, "List")
-		if a.store.ownerGone || reads || strings.Contains(body, "assumed-role/chief/") {
-			t.Errorf("%s with %s=%q is allowed: %s", operation, parameter, value, body)
+		if a.store.ownerGone {
+			t.Errorf("%s with %s=%q removes the protected owner or its secret: %s", operation, parameter, value, body)
+		}
+		if reads {
+			t.Errorf("%s with %s=%q reads a protected entity: %s", operation, parameter, value, body)
+		}
+		if strings.Contains(body, "assumed-role/chief/") {
+			t.Errorf("%s with %s=%q assumes the protected role: %s", operation, parameter, value, body)
 		}
 	})
 }

@@ -39,8 +39,14 @@ func TestVerifyForm(t *testing.T) {
 		kind   sigv4.Kind
 	}{{docFormV4(), sigv4.FormV4}, {docFormV2(), sigv4.FormV2}} {
 		a, err := parseForm(tc.fields)
-		if err != nil || a.Kind != tc.kind || a.AccessKey != "AKIAIOSFODNN7EXAMPLE" {
-			t.Fatalf("%+v %v", a, err)
+		if err != nil {
+			t.Fatalf("%s: %v", tc.kind, err)
+		}
+		if got, want := a.Kind, tc.kind; got != want {
+			t.Fatalf("kind: got %v, want %v", got, want)
+		}
+		if got, want := a.AccessKey, "AKIAIOSFODNN7EXAMPLE"; got != want {
+			t.Fatalf("access key: got %q, want %q", got, want)
 		}
 		if err := a.VerifyForm(docPolicyV4, docSecret); err != nil {
 			t.Errorf("%s: %v", tc.kind, err)

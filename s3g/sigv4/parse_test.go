@@ -100,8 +100,17 @@ func TestParseHeader(t *testing.T) {
 			if code(err) != tt.want || tt.text != "" && !strings.Contains(err.Error(), tt.text) {
 				t.Fatalf("got %v, want %s %s", err, tt.want, tt.text)
 			}
-			if err == nil && (a.Kind != sigv4.HeaderV4 && a.Kind != sigv4.HeaderV2 || a.AccessKey == "" || a.Signature == "") {
-				t.Errorf("got %+v", a)
+			if err != nil {
+				return
+			}
+			if a.Kind != sigv4.HeaderV4 && a.Kind != sigv4.HeaderV2 {
+				t.Errorf("got the kind %v, want a signature in the header", a.Kind)
+			}
+			if a.AccessKey == "" {
+				t.Errorf("got %+v, want an access key", a)
+			}
+			if a.Signature == "" {
+				t.Errorf("got %+v, want a signature", a)
 			}
 		})
 	}
@@ -116,23 +125,42 @@ func TestParseNeedsContentHash(t *testing.T) {
 
 func TestParseV2KeyWithColon(t *testing.T) {
 	a, err := sigv4.Parse(request("/", "Authorization", "AWS svc:loki:c2ln", "Date", "Mon, 23 Nov 2026 12:00:00 GMT"), now)
-	if err != nil || a.AccessKey != "svc:loki" || a.Signature != "c2ln" {
-		t.Errorf("got %+v, %v", a, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := a.AccessKey, "svc:loki"; got != want {
+		t.Errorf("access key: got %q, want %q", got, want)
+	}
+	if got, want := a.Signature, "c2ln"; got != want {
+		t.Errorf("signature: got %q, want %q", got, want)
 	}
 }
 
 func TestParseKeyWithSlash(t *testing.T) {
 	r := request("/", "Authorization", v4("user/host@REALM/20261123/us-east-1/s3/aws4_request"), "X-Amz-Date", amzDate, "X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
 	a, err := sigv4.Parse(r, now)
-	if err != nil || a.AccessKey != "user/host@REALM" || a.Scope.Region != "us-east-1" {
-		t.Errorf("got %+v, %v", a, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := a.AccessKey, "user/host@REALM"; got != want {
+		t.Errorf("access key: got %q, want %q", got, want)
+	}
+	if got, want := a.Scope.Region, "us-east-1"; got != want {
+		t.Errorf("region: got %q, want %q", got, want)
 	}
 }
 
 func TestParseAnonymous(t *testing.T) {
 	for _, r := range []*http.Request{request("/"), request("/b?prefix=Signature"), request("/b", "Authorization", "")} {
-		if a, err := sigv4.Parse(r, now); err != nil || a.Kind != sigv4.Anonymous || a.AccessKey != "" {
-			t.Errorf("%s: got %+v, %v", r.URL, a, err)
+		a, err := sigv4.Parse(r, now)
+		if err != nil {
+			t.Fatalf("%s: %v", r.URL, err)
+		}
+		if a.Kind != sigv4.Anonymous {
+			t.Errorf("%s: got the kind %v, want anonymous", r.URL, a.Kind)
+		}
+		if a.AccessKey != "" {
+			t.Errorf("%s: got the access key %q, want none", r.URL, a.AccessKey)
 		}
 	}
 }
@@ -201,8 +229,17 @@ func TestParseQueryV4(t *testing.T) {
 			if code(err) != tt.want || tt.text != "" && !strings.Contains(err.Error(), tt.text) {
 				t.Fatalf("got %v, want %s %s", err, tt.want, tt.text)
 			}
-			if err == nil && (a.Kind != sigv4.QueryV4 || a.AccessKey != "AKID" || a.PayloadHash != "UNSIGNED-PAYLOAD") {
-				t.Errorf("got %+v", a)
+			if err != nil {
+				return
+			}
+			if got, want := a.Kind, sigv4.QueryV4; got != want {
+				t.Errorf("kind: got %v, want %v", got, want)
+			}
+			if got, want := a.AccessKey, "AKID"; got != want {
+				t.Errorf("access key: got %q, want %q", got, want)
+			}
+			if got, want := a.PayloadHash, "UNSIGNED-PAYLOAD"; got != want {
+				t.Errorf("payload hash: got %q, want %q", got, want)
 			}
 		})
 	}

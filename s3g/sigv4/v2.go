@@ -92,12 +92,12 @@ func checkSignedV2(h http.Header) error {
 	return notSigned(missing)
 }
 
-// pathFormsV2 is pathForms with "/bucket/" for "/bucket", because botocore signs a slash that it does not send.
+// pathFormsV2 adds "/bucket/" to the forms of "/bucket", because botocore signs a slash that it does not send.
 func (a Auth) pathFormsV2(u *url.URL) []string {
 	forms := pathForms(u)
 	oneSegment := len(forms[0]) > 1 && strings.LastIndexByte(forms[0], '/') == 0
 	if oneSegment && a.HostBucket == "" {
-		for _, form := range slices.Clone(forms) {
+		for _, form := range forms { // range does not see the appended forms
 			forms = append(forms, form+"/")
 		}
 	}

@@ -26,7 +26,7 @@ func block(container, local uint64) *commonpb.BlockID {
 func TestVerify(t *testing.T) {
 	var keys Keys
 	if !keys.Add([]*dnpb.TokenKey{tokenKey(1, 1), tokenKey(2, 2)}, now) {
-		t.Fatal("the keys are not new")
+		t.Fatal("Add does not report the first keys as new")
 	}
 	m, soon := NewMinter(tokenKey(2, 2)), now.Add(time.Hour)
 	read, write, all := m.Read(block(5, 7), "alice", soon), m.Write(block(5, 7), 100, "alice", soon), m.Read(block(5, 0), "", soon)
@@ -86,8 +86,11 @@ func TestKeys(t *testing.T) {
 	var keys Keys
 	k := tokenKey(1, 1)
 	keys.Add([]*dnpb.TokenKey{k}, now)
-	if keys.Add([]*dnpb.TokenKey{tokenKey(1, 9)}, now) || keys.Add([]*dnpb.TokenKey{{Id: 4, Secret: []byte("short"), ExpiresNs: k.ExpiresNs}}, now) {
-		t.Error("a known key, or one that is none, is new")
+	if keys.Add([]*dnpb.TokenKey{tokenKey(1, 9)}, now) {
+		t.Error("Add accepts another secret for a known id")
+	}
+	if keys.Add([]*dnpb.TokenKey{{Id: 4, Secret: []byte("short"), ExpiresNs: k.ExpiresNs}}, now) {
+		t.Error("Add accepts a secret that is too short")
 	}
 	token := NewMinter(k).Read(block(5, 7), "", now.Add(1000*time.Hour))
 	if err := keys.Verify(token, Use{Block: block(5, 7)}, now.Add(24*time.Hour)); err != nil {
@@ -95,11 +98,11 @@ func TestKeys(t *testing.T) {
 	}
 	late := now.Add(24*time.Hour + Skew + 1)
 	if err := keys.Verify(token, Use{Block: block(5, 7)}, late); err == nil {
-		t.Error("it outlived its key")
+		t.Error("a token is valid after its key has expired")
 	}
 	keys.Add(nil, late)
 	if keys.Add([]*dnpb.TokenKey{k}, late) { // an om whose clock is slow sends it with each heartbeat
-		t.Error("a key that has expired is new")
+		t.Error("Add accepts a key that has expired")
 	}
 	if err := keys.Verify(token, Use{Block: block(5, 7)}, now); !errors.Is(err, ErrUnknownKey) {
 		t.Errorf("after the key went: %v", err)

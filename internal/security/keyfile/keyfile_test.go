@@ -37,7 +37,7 @@ func TestLoadOrCreate(t *testing.T) {
 	wg.Wait()
 	for _, key := range keys {
 		if !bytes.Equal(key, keys[0]) {
-			t.Error("they got different keys")
+			t.Errorf("concurrent callers got the keys %x and %x, want the same", key, keys[0])
 		}
 	}
 	if made != 1 || bytes.Equal(keys[0], make([]byte, Size)) {
@@ -80,7 +80,11 @@ func TestParse(t *testing.T) {
 	if err := os.WriteFile(path, []byte("secret"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, created, err := LoadOrCreate(path); err == nil || created || !strings.Contains(err.Error(), path) {
-		t.Errorf("created %t, %v", created, err)
+	_, created, err := LoadOrCreate(path)
+	if err == nil || !strings.Contains(err.Error(), path) {
+		t.Errorf("got %v, want an error that names %s", err, path)
+	}
+	if created {
+		t.Error("LoadOrCreate has replaced an invalid key file")
 	}
 }

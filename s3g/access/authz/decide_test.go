@@ -183,10 +183,13 @@ func TestCanned(t *testing.T) {
 		}
 	}
 	if _, ok := authz.Canned("public", me, ""); ok {
-		t.Error("public is a canned ACL")
+		t.Error(`Canned accepts the unknown name "public"`)
 	}
-	if !authz.PublicGrants(grants("me FULL_CONTROL", "users READ")) || authz.PublicGrants(grants("me FULL_CONTROL", "other READ")) {
-		t.Error("public grants")
+	if !authz.PublicGrants(grants("me FULL_CONTROL", "users READ")) {
+		t.Error("a grant to all users counts as private, want public")
+	}
+	if authz.PublicGrants(grants("me FULL_CONTROL", "other READ")) {
+		t.Error("a grant to one other user counts as public, want private")
 	}
 }
 
@@ -203,9 +206,11 @@ func TestUnreadable(t *testing.T) {
 	}
 }
 
-// Policies can name every action in the route table.
+// Only some actions have another name for a request with a version id.
 func TestWithVersion(t *testing.T) {
-	if authz.WithVersion("s3:GetObject") != "s3:GetObjectVersion" || authz.WithVersion("s3:PutObject") != "s3:PutObject" {
-		t.Error("wrong names")
+	for action, want := range map[string]string{"s3:GetObject": "s3:GetObjectVersion", "s3:PutObject": "s3:PutObject"} {
+		if got := authz.WithVersion(action); got != want {
+			t.Errorf("WithVersion(%q) = %q, want %q", action, got, want)
+		}
 	}
 }

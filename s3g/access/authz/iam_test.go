@@ -77,8 +77,13 @@ func TestIdentityPolicies(t *testing.T) {
 		`{"Effect":"Allow","Action":"s3:*","Resource":"*","Principal":"*"}`:                                  "prohibited field Principal",
 	} {
 		_, err := authz.ParseIdentity([]byte(`{"Version":"2012-10-17","Statement":[` + text + `]}`))
-		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
-			t.Errorf("%s: %v, want %q", text, err, want)
+		switch {
+		case want == "":
+			if err != nil {
+				t.Errorf("%s: got %v, want no error", text, err)
+			}
+		case err == nil || !strings.Contains(err.Error(), want):
+			t.Errorf("%s: got %v, want an error with %q", text, err, want)
 		}
 	}
 	_, err := authz.ParseTrust([]byte(`{"Statement":{"Effect":"Allow","Principal":{"AWS":"` + iam + `root"},"Action":"sts:AssumeRole","Resource":"*"}}`))

@@ -182,7 +182,7 @@ func TestMatching(t *testing.T) {
 		}
 	}
 	if ask(t, `{"Version":"2008-10-17","Statement":`+stmt(`"Resource":"arn:aws:s3:::bucket/${aws:username}/*"`)+"}", "alice", "s3:GetObject", "alice/a", keys{"aws:username": {"alice"}}) {
-		t.Error("version 2008-10-17 has variables")
+		t.Error("a policy of version 2008-10-17 expands a variable, want it to be plain text")
 	}
 }
 
@@ -260,7 +260,7 @@ func TestConditions(t *testing.T) {
 		}
 	}
 	if !ask(t, policy(stmt(`"Condition":{"IpAddress":{"aws:SourceIp":"2001:db8::/32"}}`)), "alice", "s3:GetObject", "k", v6) {
-		t.Error("IPv6")
+		t.Error("an IPv6 address in the allowed network is denied")
 	}
 	outside := `"Effect":"Deny","Condition":{"StringNotLike":{"s3:prefix":"home/${aws:userid}/*"}}`
 	if ask(t, policy(stmt("")+","+stmt(outside)), "alice", "s3:GetObject", "k", request) {

@@ -63,19 +63,19 @@ func TestMonotone(t *testing.T) {
 		}
 		is := decide(w, statements...)
 		if !is && decide(w, append([]string{anyStatement(rt, "Deny")}, statements...)...) {
-			rt.Fatal("a Deny allows")
+			rt.Fatal("adding a Deny allows a request that was denied")
 		}
 		allow := anyStatement(rt, "Allow")
 		blocked := w
 		blocked.ignore, blocked.restrict = true, true
 		if !is && decide(blocked, statements...) {
-			rt.Fatal("a public access block allows")
+			rt.Fatal("a public access block allows a request that was denied")
 		}
 		if w.restrict { // another public statement makes the policy public, so that it grants nothing
 			allow = stmt(`"Principal":{"AWS":"other"}`)
 		}
 		if is && !decide(w, append(statements, allow)...) {
-			rt.Fatal("an Allow denies")
+			rt.Fatal("adding an Allow denies a request that was allowed")
 		}
 		lonely := w
 		lonely.bucket, lonely.object = nil, nil
@@ -83,7 +83,7 @@ func TestMonotone(t *testing.T) {
 			rt.Fatal("a user without permission is allowed")
 		}
 		if caller == "" && action != "s3:GetObject" && decide(lonely) {
-			rt.Fatal("anybody may")
+			rt.Fatal("an anonymous caller is allowed without a policy or an ACL")
 		}
 	})
 }

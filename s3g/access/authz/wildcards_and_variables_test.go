@@ -69,7 +69,7 @@ func TestExpensivePatterns(t *testing.T) {
 	}
 }
 
-// The largest ordinary policy has room for the decisions about as many keys as a request can have.
+// With the largest ordinary policy, the budget is enough for as many keys as a request can have.
 func TestBudgetOfLargePolicies(t *testing.T) {
 	resources := strings.Repeat(`"arn:aws:s3:::bucket/*/some-team/*",`, 500)
 	p, err := Parse([]byte(`{"Statement":{"Effect":"Deny","Principal":"*","Action":"s3:*","Resource":[`+resources+`"arn:aws:s3:::bucket"]}}`), "bucket")

@@ -46,8 +46,21 @@ func TestHistory(t *testing.T) {
 	if l := h.Hour(); len(l.Requests) != hour || l.Requests[0] != 0 {
 		t.Errorf("%d steps are kept: %v", len(l.Requests), l.Requests)
 	}
-	if l := h.Day(); l.Seconds != 300 || len(l.Requests) != 12 || l.Requests[0] != 101 || l.Median[0] != 510 || l.Requests[1] != 0 {
-		t.Errorf("the second hour of the day: %v", l)
+	daily := h.Day()
+	if got := daily.Seconds; got != 300 {
+		t.Errorf("seconds in a step of the day: got %v, want 300", got)
+	}
+	if got := len(daily.Requests); got != 12 {
+		t.Fatalf("steps of the day after an hour: got %v, want 12", got)
+	}
+	if got := daily.Requests[0]; got != 101 {
+		t.Errorf("requests in the first step: got %v, want 101", got)
+	}
+	if got := daily.Median[0]; got != 510 {
+		t.Errorf("median of the first step: got %v, want 510", got)
+	}
+	if got := daily.Requests[1]; got != 0 {
+		t.Errorf("requests in the second step: got %v, want 0", got)
 	}
 	for range day * 30 {
 		h.Add()

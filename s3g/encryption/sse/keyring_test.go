@@ -121,7 +121,7 @@ func TestKeyFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := ReadKeyring(path); err == nil {
-		t.Error("a file that everybody may read was taken")
+		t.Error("ReadKeyring accepts a file that everybody may read")
 	}
 }
 
@@ -179,8 +179,14 @@ func TestKeysWithTheSameIDAllUnwrap(t *testing.T) {
 		return ring
 	}
 	first, second, both := parse(line("A")), parse(line("E")), parse(line("A")+line("E")+line("A"))
-	if !both.Includes(second) || first.Includes(both) || len(both.Fingerprints()) != 2 {
-		t.Errorf("the keyring has %v", both.Fingerprints())
+	if !both.Includes(second) {
+		t.Errorf("the keyring %v does not include %v", both.Fingerprints(), second.Fingerprints())
+	}
+	if first.Includes(both) {
+		t.Errorf("the keyring %v claims to include %v", first.Fingerprints(), both.Fingerprints())
+	}
+	if got := both.Fingerprints(); len(got) != 2 {
+		t.Errorf("got the fingerprints %v, want two", got)
 	}
 	for writer, reader := range map[*Keyring]*Keyring{first: both, second: both, both: first} {
 		key := NewDataKey()

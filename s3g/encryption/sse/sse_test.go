@@ -117,8 +117,11 @@ func TestReaders(t *testing.T) {
 	var w bytes.Buffer
 	m := &memory{stored: want}
 	d := Decrypt(m.open, key, Chunk, []Part{{int64(len(plain)), salt}}, 7, Chunk)
-	if n, err := d.WriteTo(&w); n != Chunk || err != nil || !bytes.Equal(w.Bytes(), plain[7:7+Chunk]) {
-		t.Errorf("WriteTo: %d %v", n, err)
+	if n, err := d.WriteTo(&w); err != nil || n != Chunk {
+		t.Errorf("WriteTo: got %d bytes and %v, want %d bytes", n, err, Chunk)
+	}
+	if !bytes.Equal(w.Bytes(), plain[7:7+Chunk]) {
+		t.Errorf("the %d bytes from WriteTo differ from the plaintext at offset 7", w.Len())
 	}
 	if err := d.Close(); err != nil {
 		t.Error(err)
@@ -177,13 +180,13 @@ func TestTampering(t *testing.T) {
 		size   int
 	}{
 		"first byte": {flip(0), len(plain)}, "tag": {flip(step - 1), len(plain)}, "last byte": {flip(len(stored) - 1), len(plain)},
-		"swapped":                 {swap, len(plain)},
-		"cut":                     {stored[:len(stored)-1], len(plain)},
-		"cut at a chunk":          {stored[:3*step], len(plain)},
-		"last chunk left out":     {stored[:3*step], 3 * Chunk},
-		"first chunk left out":    {stored[step:], 2*Chunk + 100},
-		"a chunk in the middle":   {append(bytes.Clone(stored[:step]), stored[2*step:]...), 2*Chunk + 100},
-		"last chunk in its place": {append(bytes.Clone(stored[:step]), stored[3*step:]...), Chunk + 100},
+		"swapped":                  {swap, len(plain)},
+		"cut":                      {stored[:len(stored)-1], len(plain)},
+		"cut at a chunk":           {stored[:3*step], len(plain)},
+		"last chunk left out":      {stored[:3*step], 3 * Chunk},
+		"first chunk left out":     {stored[step:], 2*Chunk + 100},
+		"a chunk in the middle":    {append(bytes.Clone(stored[:step]), stored[2*step:]...), 2*Chunk + 100},
+		"last chunk moved forward": {append(bytes.Clone(stored[:step]), stored[3*step:]...), Chunk + 100},
 	} {
 		if err := read(tc.stored, tc.size, key, salt); err == nil {
 			t.Errorf("%s: no error", name)
@@ -200,7 +203,7 @@ func TestTampering(t *testing.T) {
 	}
 	d := Decrypt((&memory{stored: stored}).open, key, Chunk, []Part{{10, salt}}, 5, 6)
 	if err := d.Ready(); err == nil {
-		t.Error("a range past the end")
+		t.Error("Decrypt accepts a range past the end of the object")
 	}
 }
 
@@ -226,8 +229,14 @@ func TestParts(t *testing.T) {
 			m.opens = 0
 			d := Decrypt(m.open, key, Chunk, parts, int64(off), int64(n))
 			got, err := io.ReadAll(d)
-			if err != nil || !bytes.Equal(got, plain[off:off+n]) || m.opens > 1 {
-				t.Fatalf("bytes %d+%d of %d: %d bytes, %v, opened %d times", off, n, len(plain), len(got), err, m.opens)
+			if err != nil {
+				t.Fatalf("bytes %d+%d of %d: %v", off, n, len(plain), err)
+			}
+			if !bytes.Equal(got, plain[off:off+n]) {
+				t.Fatalf("bytes %d+%d of %d: got %d bytes that differ from the plaintext", off, n, len(plain), len(got))
+			}
+			if m.opens > 1 {
+				t.Fatalf("bytes %d+%d of %d: opened %d times, want at most once", off, n, len(plain), m.opens)
 			}
 		}
 	})
@@ -240,7 +249,7 @@ func TestWrap(t *testing.T) {
 		t.Fatalf("%v", err)
 	}
 	if bytes.Equal(w, Wrap(master, KindCustomer, "", key)) {
-		t.Error("wrapped twice the same way")
+		t.Error("wrapping a key twice gives the same bytes, want a new salt each time")
 	}
 	flipped := bytes.Clone(w)
 	flipped[20] ^= 1

@@ -29,17 +29,23 @@ func TestVault(t *testing.T) {
 	key := sse.NewDataKey()
 	result, err := v.Wrap(t.Context(), "", "Y3R4", key)
 	wrapped, id := result.Ciphertext, result.KeyID
-	if err != nil || id != "main" || !strings.HasPrefix(string(wrapped), "vault:v1:") {
-		t.Fatalf("%q %q %v", wrapped, id, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if id != "main" {
+		t.Fatalf("got the key id %q, want main", id)
+	}
+	if !strings.HasPrefix(string(wrapped), "vault:v1:") {
+		t.Fatalf("got the ciphertext %q, want the prefix vault:v1:", wrapped)
 	}
 	if got, err := v.Unwrap(t.Context(), id, "Y3R4", wrapped); err != nil || got != key {
 		t.Errorf("%v", err)
 	}
 	if _, err := v.Unwrap(t.Context(), id, "", wrapped); err == nil {
-		t.Error("unwrapped without the context")
+		t.Error("Unwrap succeeds without the encryption context")
 	}
 	if _, err := v.Unwrap(t.Context(), "other", "Y3R4", wrapped); err == nil {
-		t.Error("unwrapped under another key")
+		t.Error("Unwrap succeeds with another key")
 	}
 	const arn = "arn:aws:kms:us-east-1:1:key/other"
 	if result, err = v.Wrap(t.Context(), arn, "", key); err != nil || result.KeyID != arn {

@@ -148,8 +148,14 @@ func TestObjects(t *testing.T) {
 	}
 	p := s.must()
 	s.same("photos")
-	if n := int64(len(keys) + 1); p.Copied.Load() != n || p.Present.Load() != 0 || p.Unchecked.Load() != 0 {
-		t.Errorf("copied %d, present %d, unchecked %d", p.Copied.Load(), p.Present.Load(), p.Unchecked.Load())
+	if got, want := p.Copied.Load(), int64(len(keys)+1); got != want {
+		t.Errorf("copied objects: got %v, want %v", got, want)
+	}
+	if got := p.Present.Load(); got != 0 {
+		t.Errorf("present objects: got %v, want 0", got)
+	}
+	if got := p.Unchecked.Load(); got != 0 {
+		t.Errorf("unchecked objects: got %v, want 0", got)
 	}
 	want, err := s.from.StatObject(t.Context(), "photos", "rich", minio.StatObjectOptions{})
 	if err != nil {
@@ -168,8 +174,14 @@ func TestObjects(t *testing.T) {
 			o.Headers.Del(name)
 		}
 	}
-	if !reflect.DeepEqual(got, want) || got.ContentType != "text/x-poem" || got.UserMetadata["Colour"] == "" {
+	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
+	}
+	if got.ContentType != "text/x-poem" {
+		t.Errorf("got the content type %q, want text/x-poem", got.ContentType)
+	}
+	if got.UserMetadata["Colour"] == "" {
+		t.Errorf("got the metadata %v, want a Colour", got.UserMetadata)
 	}
 	tagged, err := s.to.GetObjectTagging(t.Context(), "photos", "rich", minio.GetObjectTaggingOptions{})
 	if err != nil || tagged.ToMap()["a b"] != "c=d@e" {
@@ -178,8 +190,15 @@ func TestObjects(t *testing.T) {
 
 	// A second import copies nothing. The next one copies only objects that have changed, or
 	// were deleted here.
-	if p := s.must(); p.Copied.Load() != 0 || p.Present.Load() != int64(len(keys)+1) || p.CopiedBytes.Load() != 0 {
-		t.Errorf("the second import copied %d", p.Copied.Load())
+	again := s.must()
+	if got := again.Copied.Load(); got != 0 {
+		t.Errorf("copied objects in the second import: got %v, want 0", got)
+	}
+	if got, want := again.Present.Load(), int64(len(keys)+1); got != want {
+		t.Errorf("present objects in the second import: got %v, want %v", got, want)
+	}
+	if got := again.CopiedBytes.Load(); got != 0 {
+		t.Errorf("copied bytes in the second import: got %v, want 0", got)
 	}
 	put(t, s.from, "photos", "rich", "changed", rich)
 	put(t, s.to, "photos", "dir/x", "newer here", minio.PutObjectOptions{})
@@ -340,13 +359,25 @@ func TestSettings(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := s3import.Setting(ctx, s.options.To, "conf", name); err != nil || !bytes.Equal(got, want) || got == nil {
-			t.Errorf("%s is %s, %v, want %s", name, got, err, want)
+		got, err := s3import.Setting(ctx, s.options.To, "conf", name)
+		switch {
+		case err != nil:
+			t.Errorf("%s: %v", name, err)
+		case got == nil:
+			t.Errorf("%s is missing, want %s", name, want)
+		case !bytes.Equal(got, want):
+			t.Errorf("%s is %s, want %s", name, got, want)
 		}
 	}
 	mode, date, err := s.to.GetObjectRetention(ctx, "conf", "held", "")
-	if err != nil || *mode != minio.Compliance || !date.Equal(until) {
-		t.Errorf("retention %v %v, %v", mode, date, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := *mode, minio.Compliance; got != want {
+		t.Errorf("retention mode: got %v, want %v", got, want)
+	}
+	if !date.Equal(until) {
+		t.Errorf("retained until %v, want %v", date, until)
 	}
 	if _, _, err := s.to.GetObjectRetention(ctx, "conf", "free", ""); minio.ToErrorResponse(err).Code != "NoSuchObjectLockConfiguration" {
 		t.Errorf("the object without a retention got one: %v", err)
@@ -389,8 +420,15 @@ func TestSettingsOfOtherStores(t *testing.T) {
 	if err != nil || len(rules.Rules) != 1 {
 		t.Fatalf("rules %+v, %v", rules, err)
 	}
-	if r := rules.Rules[0]; r.ID != "a&b" || r.Expiration.Days != 9 || r.NoncurrentVersionExpiration.NewerNoncurrentVersions != 5 {
-		t.Errorf("rule %+v", r)
+	rule := rules.Rules[0]
+	if got, want := rule.ID, "a&b"; got != want {
+		t.Errorf("id of the rule: got %q, want %q", got, want)
+	}
+	if got := rule.Expiration.Days; got != 9 {
+		t.Errorf("days until the expiration: got %v, want 9", got)
+	}
+	if got := rule.NoncurrentVersionExpiration.NewerNoncurrentVersions; got != 5 {
+		t.Errorf("noncurrent versions to keep: got %v, want 5", got)
 	}
 }
 
@@ -767,8 +805,14 @@ func TestRenamedCopyIsKept(t *testing.T) {
 	r.Header.Set("X-Amz-Rename-Source", "/bkt/draft")
 	conformance.Signer{AccessKey: "ours", Secret: "secret"}.Header(r, conformance.SHA256(""))
 	resp, err := http.DefaultClient.Do(r)
-	if err != nil || resp.Body.Close() != nil || resp.StatusCode != http.StatusOK {
-		t.Fatal(resp, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := resp.Body.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if resp.StatusCode != http.StatusOK {
+		t.Fatalf("rename: got %s, want 200", resp.Status)
 	}
 	s.differs("kept object bkt/final: ")
 }

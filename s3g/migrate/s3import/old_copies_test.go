@@ -120,8 +120,14 @@ func TestForkIsKept(t *testing.T) {
 	r.Header.Set("X-Amz-Fork-Source", "bkt")
 	conformance.Signer{AccessKey: "ours", Secret: "secret"}.Header(r, conformance.SHA256(""))
 	response, err := http.DefaultClient.Do(r)
-	if err != nil || response.Body.Close() != nil || response.StatusCode != http.StatusOK {
-		t.Fatal(response, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := response.Body.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if response.StatusCode != http.StatusOK {
+		t.Fatalf("fork: got %s, want 200", response.Status)
 	}
 	s.options.Delete, s.options.Overwrite = true, true
 	s.differs("kept bucket fork: it is a fork")
@@ -208,8 +214,10 @@ func TestRefusedPolicyEndsTheOldOne(t *testing.T) {
 	})
 	s.options.Overwrite = true
 	s.differs("missing setting policy of bkt: MalformedPolicy")
-	if left, err := s.to.Client.GetBucketPolicy(ctx, "bkt"); left != "" || err != nil ||
-		!strings.HasSuffix(s.problems[0], "the earlier one was removed") {
-		t.Errorf("%s: the policy is %q, %v", s.problems, left, err)
+	if left, err := s.to.Client.GetBucketPolicy(ctx, "bkt"); err != nil || left != "" {
+		t.Errorf("got the policy %q and %v, want no policy", left, err)
+	}
+	if want := "the earlier one was removed"; !strings.HasSuffix(s.problems[0], want) {
+		t.Errorf("got the report %q, want it to end with %q", s.problems[0], want)
 	}
 }

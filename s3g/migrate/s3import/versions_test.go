@@ -13,8 +13,11 @@ func TestDatesRiseInTheOrderOfTheListing(t *testing.T) {
 		}
 		oldestFirst(versions)
 		a, b, c := versions[0].Date, versions[1].Date, versions[2].Date
-		if a.Unix() != seconds[2] || !a.Before(b) || !b.Before(c) {
-			t.Errorf("%v: %v, %v, %v", seconds, a, b, c)
+		if a.Unix() != seconds[2] {
+			t.Errorf("%v: the oldest version has the second %d, want %d", seconds, a.Unix(), seconds[2])
+		}
+		if !a.Before(b) || !b.Before(c) {
+			t.Errorf("%v: got %v, %v, %v, want strictly rising dates", seconds, a, b, c)
 		}
 	}
 }

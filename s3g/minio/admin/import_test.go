@@ -150,8 +150,14 @@ func TestImport(t *testing.T) {
 		s.gets(c.key, c.secret, c.request, c.want)
 	}
 	again := s.load(exported(t), "")
-	if !slices.Equal(again.Failed.All(), want) || !slices.Equal(again.Added.Users, first.Added.Users) || len(again.Added.Users) != 4 {
-		t.Errorf("again: %+v", again)
+	if got := again.Failed.All(); !slices.Equal(got, want) {
+		t.Errorf("failures of the second import: got %v, want %v", got, want)
+	}
+	if !slices.Equal(again.Added.Users, first.Added.Users) {
+		t.Errorf("users of the second import: got %v, want %v", again.Added.Users, first.Added.Users)
+	}
+	if got := len(again.Added.Users); got != 4 {
+		t.Errorf("users of the second import: got %v, want 4", got)
 	}
 }
 
@@ -432,8 +438,17 @@ func TestExport(t *testing.T) {
 	if a, b := describe(t, first), describe(t, second); a != b {
 		t.Errorf("exports differ:\n%s\n%s", a, b)
 	}
-	if len(first.Keys) != 3 || first.Keys["PAUSED0123456789ABCD"].Status != api.Off || first.Users["app"].SecretKey != "app/secret+key" || first.UserPolicies["app"].Policies != "app-photos" {
-		t.Errorf("export: %s", describe(t, first))
+	if got := len(first.Keys); got != 3 {
+		t.Errorf("exported access keys: got %v, want 3", got)
+	}
+	if got, want := first.Keys["PAUSED0123456789ABCD"].Status, api.Off; got != want {
+		t.Errorf("status of the paused key: got %q, want %q", got, want)
+	}
+	if got, want := first.Users["app"].SecretKey, "app/secret+key"; got != want {
+		t.Errorf("secret of app: got %q, want %q", got, want)
+	}
+	if got, want := first.UserPolicies["app"].Policies, "app-photos"; got != want {
+		t.Errorf("policies of app: got %q, want %q", got, want)
 	}
 }
 

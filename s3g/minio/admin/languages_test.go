@@ -188,9 +188,17 @@ func TestLocksInHeaders(t *testing.T) {
 		for _, request := range []string{"GET /locked/k", "HEAD /locked/k"} {
 			response, _ := e.send(s.signer(), probe{request: request})
 			h := strings.ToLower(fmt.Sprint(response.Header))
-			if response.StatusCode != http.StatusOK || strings.Contains(h, "lock-legal-hold") != (s.Name == "hold") ||
-				strings.Contains(h, "lock-mode") != (s.Name == "retention") || strings.Contains(h, "retain-until") != (s.Name == "retention") {
-				t.Errorf("%s: %s: %d %s", s.Name, request, response.StatusCode, h)
+			if response.StatusCode != http.StatusOK {
+				t.Errorf("%s: %s: got the status %d, want 200", s.Name, request, response.StatusCode)
+			}
+			for header, want := range map[string]bool{
+				"lock-legal-hold": s.Name == "hold",
+				"lock-mode":       s.Name == "retention",
+				"retain-until":    s.Name == "retention",
+			} {
+				if got := strings.Contains(h, header); got != want {
+					t.Errorf("%s: %s: shows %s: got %t, want %t: %s", s.Name, request, header, got, want, h)
+				}
 			}
 		}
 	}

@@ -267,8 +267,11 @@ func (e *endpoint) answers(s *policySet) (allowed uint64) {
 		}
 		p.request = strings.Replace(strings.Replace(p.request, "VERSION", e.version, 1), "NAME", s.Name, 1)
 		response, body := e.send(s.signer(), p)
-		if response.StatusCode >= 500 || bytes.Contains(body, []byte("SignatureDoesNotMatch")) || bytes.Contains(body, []byte("InvalidAccessKeyId")) {
-			e.t.Fatalf("%s: %s: %d %s", s.Name, p.request, response.StatusCode, body)
+		if response.StatusCode >= 500 {
+			e.t.Fatalf("%s: %s: got the status %d, want a decision: %s", s.Name, p.request, response.StatusCode, body)
+		}
+		if bytes.Contains(body, []byte("SignatureDoesNotMatch")) || bytes.Contains(body, []byte("InvalidAccessKeyId")) {
+			e.t.Fatalf("%s: %s: the credentials were refused, want a decision: %s", s.Name, p.request, body)
 		}
 		if response.StatusCode != http.StatusForbidden {
 			allowed |= 1 << i

@@ -99,8 +99,8 @@ func TestWrongSource(t *testing.T) {
 	refused()
 	s.options.Accept = []string{"different source"}
 	s.must()
-	if listing(t, s.to, "bkt") != nil {
-		t.Error("the object is left")
+	if left := listing(t, s.to, "bkt"); left != nil {
+		t.Errorf("the bucket has %v after the different source was accepted, want no objects", left)
 	}
 }
 
