@@ -63,8 +63,13 @@ func TestSecure(t *testing.T) {
 	} {
 		_, err := as(c.key, c.secret).PutObject(ctx, &s3.PutObjectInput{Bucket: aws.String("bucket"), Key: aws.String("k"), Body: bytes.NewReader(body)})
 		var apiError smithy.APIError
-		if c.want == "" && err != nil || c.want != "" && (!errors.As(err, &apiError) || apiError.ErrorCode() != c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
+		switch {
+		case c.want == "" && err != nil:
+			t.Errorf("%s: got %v, want no error", name, err)
+		case c.want != "" && !errors.As(err, &apiError):
+			t.Errorf("%s: got %v, want the S3 error %s", name, err, c.want)
+		case c.want != "" && apiError.ErrorCode() != c.want:
+			t.Errorf("%s: got the code %s, want %s", name, apiError.ErrorCode(), c.want)
 		}
 	}
 }

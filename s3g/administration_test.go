@@ -62,8 +62,13 @@ func TestLocksBelongToTheKeyBehindASession(t *testing.T) {
 	}
 	release := func(o client.ReleaseOptions, want uint64) {
 		done, err := standalone.ClientOf(w.cluster).ReleaseLocks(t.Context(), client.S3Bucket("bucket"), o)
-		if err != nil || len(done.Counts) != 1 || done.Counts[0].Versions != want {
-			t.Errorf("%+v: %v, %v", o, done, err)
+		switch {
+		case err != nil:
+			t.Errorf("%+v: got %v, want no error", o, err)
+		case len(done.Counts) != 1:
+			t.Errorf("%+v: len(done.Counts) = %v, want 1", o, len(done.Counts))
+		case done.Counts[0].Versions != want:
+			t.Errorf("%+v: done.Counts[0].Versions = %v, want %v", o, done.Counts[0].Versions, want)
 		}
 	}
 	release(client.ReleaseOptions{AccessKey: stolen.AccessKey}, 3)

@@ -126,8 +126,13 @@ func TestSecureDetails(t *testing.T) {
 	alice := signer{"alice", secret}
 	wants := func(name string, req *http.Request, status int, code, text string) {
 		t.Helper()
-		if s, c, body := answer(t, req); s != status || c != code || !strings.Contains(body, text) {
-			t.Errorf("%s: %d %s, want %d %s with %q", name, s, body, status, code, text)
+		switch s, c, body := answer(t, req); {
+		case s != status:
+			t.Errorf("%s: status = %v, want %v", name, s, status)
+		case c != code:
+			t.Errorf("%s: code = %v, want %v", name, c, code)
+		case !strings.Contains(body, text):
+			t.Errorf("%s: the body lacks %q: %s", name, text, body)
 		}
 	}
 	wants("bucket", alice.request(t, "PUT", url+"/bucket", "", nil), 200, "", "")
@@ -199,8 +204,13 @@ func TestSigV2Off(t *testing.T) {
 			t.Fatal(err)
 		}
 		sign(req)
-		if status, code, body := answer(t, req); status != 400 || code != "InvalidRequest" || !strings.Contains(body, "Please use AWS4-HMAC-SHA256.") {
-			t.Errorf("%s: %d %s", name, status, body)
+		switch status, code, body := answer(t, req); {
+		case status != 400:
+			t.Errorf("%s: status = %v, want 400: %.300s", name, status, body)
+		case code != "InvalidRequest":
+			t.Errorf("%s: code = %q, want %q", name, code, "InvalidRequest")
+		case !strings.Contains(body, "Please use AWS4-HMAC-SHA256."):
+			t.Errorf("%s: the body lacks %q: %s", name, "Please use AWS4-HMAC-SHA256.", body)
 		}
 	}
 	if status, _, body := answer(t, signer{"alice", secret}.request(t, "GET", url+"/", "", nil)); status != 200 {
@@ -213,7 +223,7 @@ func TestSigV2Off(t *testing.T) {
 	}
 	v2.V2(req)
 	if req.Header.Get("Authorization") == "" {
-		t.Fatal("not signed")
+		t.Fatal("the request has no Authorization header, want a signed one")
 	}
 	if status, code, body := answer(t, req); status != 400 || code != "InvalidRequest" {
 		t.Errorf("open mode: %d %s", status, body)
@@ -237,8 +247,13 @@ func TestSecretsAreNotLogged(t *testing.T) {
 	conformance.Signer{AccessKey: "alice", Secret: secret}.Presign(req, "60")
 	answer(t, req)
 	signature := req.URL.Query().Get("X-Amz-Signature")
-	if lines := log.String(); !strings.Contains(lines, "SignatureDoesNotMatch") || strings.Contains(lines, secret) || strings.Contains(lines, signature) {
-		t.Errorf("the log has it:\n%s", lines)
+	switch lines := log.String(); {
+	case !strings.Contains(lines, "SignatureDoesNotMatch"):
+		t.Errorf("the log lacks %q: %s", "SignatureDoesNotMatch", lines)
+	case strings.Contains(lines, secret):
+		t.Errorf("the log reveals the secret:\n%s", lines)
+	case strings.Contains(lines, signature):
+		t.Errorf("the log reveals the signature:\n%s", lines)
 	}
 }
 

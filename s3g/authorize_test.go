@@ -211,8 +211,13 @@ func TestAuditLog(t *testing.T) {
 	w.fails("", "GET /bucket?AWSAccessKeyId=alice&Signature=PLANTED&Expires=4102444800", "", 403, "SignatureDoesNotMatch")
 	w.fails("alice", "GET /missing", "", 404, "NoSuchBucket")
 	log := w.log.String()
-	if strings.Count(log, `"log":"audit"`) != 5 || strings.Contains(log, "PLANTED") || strings.Contains(log, w.signers["alice"].secret) {
-		t.Error(log)
+	switch {
+	case strings.Count(log, `"log":"audit"`) != 5:
+		t.Errorf("got %d audit records, want 5:\n%s", strings.Count(log, `"log":"audit"`), log)
+	case strings.Contains(log, "PLANTED"):
+		t.Errorf("the log must not contain %q: %s", "PLANTED", log)
+	case strings.Contains(log, w.signers["alice"].secret):
+		t.Errorf("the log must not contain %q: %s", w.signers["alice"].secret, log)
 	}
 	for _, line := range []string{
 		`"user":"alice","access_key":"alice","op":"CreateBucket","action":"s3:CreateBucket","resource":"bucket","decision":"allowed","reason":"signed","status":200`,

@@ -63,8 +63,13 @@ func TestBucketLogging(t *testing.T) {
 		`"(?:PUT|GET) /source/a%20b(?:\?X-Amz-Security-Token=-)? HTTP/1\.1" 200 - (?:-|5) 5 .* "-" "[^"]*" - [0-9A-F]{16} - - - 127\.0\.0\.1:\d+ - - - -$`)
 	found := line.FindAllStringSubmatch(log, -1)
 	// As on AWS, the log objects of one second have random names, so the PUT and the GET come in any order.
-	if len(found) != 2 || found[0][1] == found[1][1] || !strings.Contains(log, `"test %22agent%22"`) {
-		t.Errorf("%s", log)
+	switch {
+	case len(found) != 2:
+		t.Errorf("got %d lines about the object, want 2:\n%s", len(found), log)
+	case found[0][1] == found[1][1]:
+		t.Errorf("got %s twice, want a PUT and a GET", found[0][1])
+	case !strings.Contains(log, `"test %22agent%22"`):
+		t.Errorf("the log lacks %q: %s", `"test %22agent%22"`, log)
 	}
 
 	// The last lines are stored at the end, and a log about its own bucket does not grow forever.
@@ -87,10 +92,19 @@ func TestBucketLogging(t *testing.T) {
 	for _, key := range last {
 		log += must("GET", "/logs/"+key, "")
 	}
-	if len(last) > 4 || !strings.Contains(log, "REST.GET.LOCATION") || !strings.Contains(log, " BATCH.DELETE.OBJECT a%20b ") ||
-		strings.Count(log, `"http://h/p?X-Amz-Signature=-" "once"`) != 1 || !strings.Contains(log, ` WEBSITE.GET.OBJECT page "GET /page HTTP/1.1" 404 `) ||
-		!strings.Contains(log, ` REST.POST.OBJECT form "POST /logs HTTP/1.1" 204 - - 7 `) {
-		t.Errorf("%q: %s", last, log)
+	switch {
+	case len(last) > 4:
+		t.Errorf("got the log objects %q, want at most 4", last)
+	case !strings.Contains(log, "REST.GET.LOCATION"):
+		t.Errorf("the log lacks %q: %s", "REST.GET.LOCATION", log)
+	case !strings.Contains(log, " BATCH.DELETE.OBJECT a%20b "):
+		t.Errorf("the log lacks %q: %s", " BATCH.DELETE.OBJECT a%20b ", log)
+	case strings.Count(log, `"http://h/p?X-Amz-Signature=-" "once"`) != 1:
+		t.Errorf("want exactly one line with the agent \"once\" and a redacted referer, got:\n%s", log)
+	case !strings.Contains(log, ` WEBSITE.GET.OBJECT page "GET /page HTTP/1.1" 404 `):
+		t.Errorf("the log lacks %q: %s", ` WEBSITE.GET.OBJECT page "GET /page HTTP/1.1" 404 `, log)
+	case !strings.Contains(log, ` REST.POST.OBJECT form "POST /logs HTTP/1.1" 204 - - 7 `):
+		t.Errorf("the log lacks %q: %s", ` REST.POST.OBJECT form "POST /logs HTTP/1.1" 204 - - 7 `, log)
 	}
 	if got := must("GET", "/logs?logging", ""); !strings.Contains(got, "<PartitionDateSource>EventTime</PartitionDateSource>") {
 		t.Error(got)

@@ -159,8 +159,13 @@ func TestExpirationHeader(t *testing.T) {
 	date := func(days uint32) string {
 		return expiration.Calendar{}.After(modified, days).Format(http.TimeFormat)
 	}
-	if d, err := http.ParseTime(date(3)); err != nil || d.Sub(modified) < 72*time.Hour || d.Sub(modified) > 96*time.Hour {
-		t.Errorf("%v is three days behind %v", d, modified)
+	switch d, err := http.ParseTime(date(3)); {
+	case err != nil:
+		t.Errorf("got %v, want no error", err)
+	case d.Sub(modified) < 72*time.Hour:
+		t.Errorf("time until the expiry = %v, want at least %v", d.Sub(modified), 72*time.Hour)
+	case d.Sub(modified) > 96*time.Hour:
+		t.Errorf("time until the expiry = %v, want at most %v", d.Sub(modified), 96*time.Hour)
 	}
 	logs := fmt.Sprintf(`expiry-date="%s", rule-id="the%%20logs"`, date(3))
 	tagged := fmt.Sprintf(`expiry-date="%s", rule-id="tagged"`, date(1))
@@ -337,8 +342,16 @@ func TestPreflight(t *testing.T) {
 		if allowed := h.Get("Access-Control-Allow-Origin"); (allowed == "http://a.example.com") != (status == 200) {
 			t.Errorf("%s %v: allows %q", tc.path, tc.header, allowed)
 		}
-		if status == 200 && (h.Get("Access-Control-Allow-Methods") != "GET, PUT" || h.Get("Access-Control-Max-Age") != "300" || h.Get("Vary") == "" || h.Get("Content-Length") != "0") {
-			t.Errorf("%s %v: %v", tc.path, tc.header, h)
+		switch {
+		case status != 200: // a refusal needs none of these headers
+		case h.Get("Access-Control-Allow-Methods") != "GET, PUT":
+			t.Errorf("%s %v: Access-Control-Allow-Methods = %q, want %q", tc.path, tc.header, h.Get("Access-Control-Allow-Methods"), "GET, PUT")
+		case h.Get("Access-Control-Max-Age") != "300":
+			t.Errorf("%s %v: Access-Control-Max-Age = %q, want %q", tc.path, tc.header, h.Get("Access-Control-Max-Age"), "300")
+		case h.Get("Vary") == "":
+			t.Errorf("%s %v: Vary is empty, want a value", tc.path, tc.header)
+		case h.Get("Content-Length") != "0":
+			t.Errorf("%s %v: Content-Length = %q, want %q", tc.path, tc.header, h.Get("Content-Length"), "0")
 		}
 	}
 }
@@ -373,7 +386,7 @@ func TestCrossOrigin(t *testing.T) {
 		t.Errorf("DELETE is allowed to %q", got)
 	}
 	if got := allowed("DELETE", "/bucket/k2", "Access-Control-Request-Method", "GET"); got == "" {
-		t.Error("the named method does not count")
+		t.Error("the origin is not allowed, although Access-Control-Request-Method names GET")
 	}
 	if _, h, _ := ask(t, "GET", url+"/bucket/k", "", "If-None-Match", "*", "Origin", "http://a.example.com"); h.Get("Access-Control-Allow-Origin") == "" {
 		t.Error("304 has no CORS headers")

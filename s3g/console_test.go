@@ -47,8 +47,13 @@ func TestConsoleRedirects(t *testing.T) {
 	} {
 		method, path, _ := strings.Cut(c.op, " ")
 		status, h, _ := ask(t, method, url+path, "", c.header...)
-		if (status == http.StatusSeeOther) != (c.location != "") || h.Get("Location") != c.location || (c.location == "") != (h.Get("X-Amz-Request-Id") != "") {
-			t.Errorf("%s %v: %d %v", c.op, c.header, status, h)
+		switch {
+		case (status == http.StatusSeeOther) != (c.location != ""):
+			t.Errorf("%s %v: status = %d, want a redirect: %t", c.op, c.header, status, c.location != "")
+		case h.Get("Location") != c.location:
+			t.Errorf("%s %v: Location = %q, want %q", c.op, c.header, h.Get("Location"), c.location)
+		case (c.location == "") != (h.Get("X-Amz-Request-Id") != ""):
+			t.Errorf("%s %v: request id = %q, want one only without a redirect", c.op, c.header, h.Get("X-Amz-Request-Id"))
 		}
 	}
 }
@@ -60,8 +65,15 @@ func TestConsolePage(t *testing.T) {
 	status, h, page := ask(t, "GET", url+"/_console/", "")
 	policy := h.Get("Content-Security-Policy")
 	nonce := regexp.MustCompile(`script-src 'nonce-(\w{20,})'`).FindStringSubmatch(policy)
-	if status != 200 || nonce == nil || !strings.HasPrefix(policy, "default-src 'none'") || strings.Contains(policy, "unsafe") {
-		t.Fatalf("%d, policy %q", status, policy)
+	switch {
+	case status != 200:
+		t.Fatalf("status = %v, want 200", status)
+	case nonce == nil:
+		t.Fatalf("got the policy %q, want one with a nonce", policy)
+	case !strings.HasPrefix(policy, "default-src 'none'"):
+		t.Fatalf("got %q, want the prefix %q", policy, "default-src 'none'")
+	case strings.Contains(policy, "unsafe"):
+		t.Fatalf("the policy must not contain %q: %s", "unsafe", policy)
 	}
 	if _, again, _ := ask(t, "GET", url+"/_console/", ""); again.Get("Content-Security-Policy") == policy {
 		t.Error("two responses have the same nonce")
@@ -72,8 +84,15 @@ func TestConsolePage(t *testing.T) {
 	}
 	for _, f := range files {
 		status, h, body := ask(t, "GET", url+f[1], "")
-		if status != 200 || f[2] != nonce[1] || body == "" || h.Get("X-Content-Type-Options") != "nosniff" {
-			t.Errorf("%v: %d %v", f, status, h)
+		switch {
+		case status != 200:
+			t.Errorf("%s: status = %v, want 200", f[1], status)
+		case f[2] != nonce[1]:
+			t.Errorf("%s: nonce = %q, want %q", f[1], f[2], nonce[1])
+		case body == "":
+			t.Errorf("%s: the body is empty, want a value", f[1])
+		case h.Get("X-Content-Type-Options") != "nosniff":
+			t.Errorf("%s: X-Content-Type-Options = %q, want %q", f[1], h.Get("X-Content-Type-Options"), "nosniff")
 		}
 		if status, _, _ := ask(t, "GET", url+f[1], "", "If-None-Match", h.Get("Etag")); status != http.StatusNotModified {
 			t.Errorf("%s again: %d", f[1], status)
@@ -124,8 +143,13 @@ func TestConsoleIsolation(t *testing.T) {
 		method, path, _ := strings.Cut(c.op, " ")
 		status, h, body := ask(t, method, w.url+path, c.body, c.header...)
 		policy := h.Get("Content-Security-Policy")
-		if status != c.status || strings.HasPrefix(policy, "sandbox ") != c.sandbox || strings.Contains(policy, "allow-same-origin") {
-			t.Errorf("%s %v: %d %v %.200s", c.op, c.header, status, h, body)
+		switch {
+		case status != c.status:
+			t.Errorf("%s %v: status = %v, want %v: %.300s", c.op, c.header, status, c.status, body)
+		case strings.HasPrefix(policy, "sandbox ") != c.sandbox:
+			t.Errorf("%s %v: got the policy %q, want a sandbox: %t", c.op, c.header, policy, c.sandbox)
+		case strings.Contains(policy, "allow-same-origin"):
+			t.Errorf("%s %v: the policy must not contain %q: %s", c.op, c.header, "allow-same-origin", policy)
 		}
 	}
 	archive, err := http.DefaultClient.Do(w.signers["alice"].request(w, "POST", w.url+"/bucket?ozone-zip", "key=page", nil))

@@ -105,13 +105,25 @@ func TestEncryptedObjects(t *testing.T) {
 				t.Errorf("%s: ETag %s, of MD5: %v", name, etag, plain)
 			}
 			status, h, answer = ask(t, "GET", url+"/"+name, "", k.read...)
-			if status != 200 || answer != body || h.Get("Content-Length") != fmt.Sprint(size) || h.Get("ETag") != `"`+etag+`"` {
-				t.Errorf("%s: %d, %d bytes, %v", name, status, len(answer), h)
+			switch {
+			case status != 200:
+				t.Errorf("%s: status = %v, want 200", name, status)
+			case answer != body:
+				t.Errorf("%s: got %d bytes that differ from the %d written", name, len(answer), len(body))
+			case h.Get("Content-Length") != fmt.Sprint(size):
+				t.Errorf("%s: Content-Length = %q, want %q", name, h.Get("Content-Length"), fmt.Sprint(size))
+			case h.Get("ETag") != `"`+etag+`"`:
+				t.Errorf("%s: ETag = %q, want %q", name, h.Get("ETag"), `"`+etag+`"`)
 			}
 			checkEncryption(t, name+" GET", k, h)
 			status, h, _ = ask(t, "HEAD", url+"/"+name, "", k.read...)
-			if status != 200 || h.Get("Content-Length") != fmt.Sprint(size) || h.Get("x-amz-meta-a") != "b" {
-				t.Errorf("%s: HEAD %d %v", name, status, h)
+			switch {
+			case status != 200:
+				t.Errorf("%s HEAD: status = %v, want 200", name, status)
+			case h.Get("Content-Length") != fmt.Sprint(size):
+				t.Errorf("%s HEAD: Content-Length = %q, want %q", name, h.Get("Content-Length"), fmt.Sprint(size))
+			case h.Get("x-amz-meta-a") != "b":
+				t.Errorf("%s HEAD: x-amz-meta-a = %q, want %q", name, h.Get("x-amz-meta-a"), "b")
 			}
 			checkEncryption(t, name+" HEAD", k, h)
 			notInPlain(t, store, name, body, k.write != nil)
@@ -120,8 +132,13 @@ func TestEncryptedObjects(t *testing.T) {
 					continue
 				}
 				status, h, answer := ask(t, "GET", url+"/"+name, "", append(k.read, "Range", fmt.Sprintf("bytes=%d-%d", r[0], r[1]))...)
-				if status != 206 || answer != body[r[0]:r[1]+1] || h.Get("Content-Range") != fmt.Sprintf("bytes %d-%d/%d", r[0], r[1], size) {
-					t.Errorf("%s: bytes %v: %d, %d bytes, %v", name, r, status, len(answer), h)
+				switch {
+				case status != 206:
+					t.Errorf("%s, bytes %v: status = %v, want 206", name, r, status)
+				case answer != body[r[0]:r[1]+1]:
+					t.Errorf("%s, bytes %v: got %d bytes that differ from this range of the object", name, r, len(answer))
+				case h.Get("Content-Range") != fmt.Sprintf("bytes %d-%d/%d", r[0], r[1], size):
+					t.Errorf("%s, bytes %v: Content-Range = %q, want %q", name, r, h.Get("Content-Range"), fmt.Sprintf("bytes %d-%d/%d", r[0], r[1], size))
 				}
 			}
 		}
@@ -140,8 +157,13 @@ func checkEncryption(t *testing.T, what string, k kind, h map[string][]string) {
 	case k.write != nil:
 		wantManaged = "AES256"
 	}
-	if managed != wantManaged || algorithm != wantAlgorithm || sum != wantSum {
-		t.Errorf("%s: response headers %q %q %q", what, managed, algorithm, sum)
+	switch {
+	case managed != wantManaged:
+		t.Errorf("%s: managed = %v, want %v", what, managed, wantManaged)
+	case algorithm != wantAlgorithm:
+		t.Errorf("%s: algorithm = %v, want %v", what, algorithm, wantAlgorithm)
+	case sum != wantSum:
+		t.Errorf("%s: sum = %v, want %v", what, sum, wantSum)
 	}
 }
 
@@ -262,8 +284,15 @@ func TestEncryptedCopies(t *testing.T) {
 			}
 			checkEncryption(t, name+" copy", to, h)
 			status, h, answer = ask(t, "GET", url+"/"+name, "", to.read...)
-			if status != 200 || answer != body || h.Get("x-amz-meta-a") != "b" || h.Get("x-amz-tagging-count") != "1" {
-				t.Errorf("%s: %d, %d bytes, %v", name, status, len(answer), h)
+			switch {
+			case status != 200:
+				t.Errorf("%s: status = %v, want 200", name, status)
+			case answer != body:
+				t.Errorf("%s: got %d bytes that differ from the %d written", name, len(answer), len(body))
+			case h.Get("x-amz-meta-a") != "b":
+				t.Errorf("%s: x-amz-meta-a = %q, want %q", name, h.Get("x-amz-meta-a"), "b")
+			case h.Get("x-amz-tagging-count") != "1":
+				t.Errorf("%s: x-amz-tagging-count = %q, want %q", name, h.Get("x-amz-tagging-count"), "1")
 			}
 			if etag := strings.Trim(h.Get("ETag"), `"`); to.read == nil && etag != md5Hex(body) {
 				t.Errorf("%s: the ETag %s is not the MD5", name, etag)
@@ -301,8 +330,13 @@ func TestReencryptInPlace(t *testing.T) {
 		if status, _, answer := ask(t, "PUT", url+"/k", "", header...); status != 200 {
 			t.Fatalf("%s to %s: %d %s", last.name, to.name, status, answer)
 		}
-		if status, h, answer := ask(t, "GET", url+"/k", "", to.read...); status != 200 || answer != body || h.Get("Content-Type") != "text/x" {
-			t.Errorf("%s to %s: %d, %d bytes", last.name, to.name, status, len(answer))
+		switch status, h, answer := ask(t, "GET", url+"/k", "", to.read...); {
+		case status != 200:
+			t.Errorf("%s to %s: status = %v, want 200", last.name, to.name, status)
+		case answer != body:
+			t.Errorf("%s to %s: got %d bytes that differ from the %d written", last.name, to.name, len(answer), len(body))
+		case h.Get("Content-Type") != "text/x":
+			t.Errorf("%s to %s: Content-Type = %q, want %q", last.name, to.name, h.Get("Content-Type"), "text/x")
 		}
 		last = to
 	}
@@ -365,8 +399,13 @@ func TestCustomerKeyNotLogged(t *testing.T) {
 	ask(t, "PUT", url+"/bucket/k", "x", c...)
 	ask(t, "GET", url+"/bucket/k?"+query.Encode(), "")
 	ask(t, "PUT", url+"/bucket/k", "x", append(c[:4:4], c[4], "AAAA")...)
-	if text := log.String(); !strings.Contains(text, "customer-key=-") || strings.Contains(text, key) || strings.Contains(text, c[3]) {
-		t.Errorf("the log: %s", text)
+	switch text := log.String(); {
+	case !strings.Contains(text, "customer-key=-"):
+		t.Errorf("the log lacks %q: %s", "customer-key=-", text)
+	case strings.Contains(text, key):
+		t.Errorf("the log must not contain %q: %s", key, text)
+	case strings.Contains(text, c[3]):
+		t.Errorf("the log must not contain %q: %s", c[3], text)
 	}
 }
 
@@ -483,8 +522,13 @@ func TestEncryptedPartErrors(t *testing.T) {
 		{"copy without the upload's key", c, append([]string{"x-amz-copy-source", "bucket/source"}, c.source...), "The multipart upload initiate requested encryption."},
 	} {
 		at := url + "/k?partNumber=1&uploadId=" + startUpload(t, url+"/k", tc.upload)
-		if status, _, body := ask(t, "PUT", at, "x", tc.header...); status != 400 || !strings.Contains(body, "<Code>InvalidRequest</Code>") || !strings.Contains(body, tc.want) {
-			t.Errorf("%s: %d %s", tc.name, status, body)
+		switch status, _, body := ask(t, "PUT", at, "x", tc.header...); {
+		case status != 400:
+			t.Errorf("%s: status = %v, want 400: %.300s", tc.name, status, body)
+		case !strings.Contains(body, "<Code>InvalidRequest</Code>"):
+			t.Errorf("%s: the body lacks %q: %s", tc.name, "<Code>InvalidRequest</Code>", body)
+		case !strings.Contains(body, tc.want):
+			t.Errorf("%s: the body lacks %q: %s", tc.name, tc.want, body)
 		}
 	}
 	at := url + "/k?partNumber=1&uploadId=" + startUpload(t, url+"/k", plain)
@@ -521,8 +565,13 @@ func TestKMS(t *testing.T) {
 		{"context is no base64", []string{sseName + "-context", "{}"}, 400, "InvalidArgument"},
 	} {
 		status, h, answer := ask(t, "PUT", url+"/k", body, append([]string{sseName, "aws:kms"}, tc.header...)...)
-		if status != tc.status || status == 200 && h.Get(sseName+"-aws-kms-key-id") != tc.want || status != 200 && !strings.Contains(answer, tc.want) {
-			t.Errorf("%s: %d %v %s", tc.name, status, h, answer)
+		switch {
+		case status != tc.status:
+			t.Errorf("%s: status = %v, want %v: %.300s", tc.name, status, tc.status, answer)
+		case status == 200 && h.Get(sseName+"-aws-kms-key-id") != tc.want:
+			t.Errorf("%s: key id = %q, want %q", tc.name, h.Get(sseName+"-aws-kms-key-id"), tc.want)
+		case status != 200 && !strings.Contains(answer, tc.want):
+			t.Errorf("%s: the error lacks %q: %s", tc.name, tc.want, answer)
 		}
 		if status != 200 {
 			continue
@@ -531,23 +580,41 @@ func TestKMS(t *testing.T) {
 			t.Errorf("%s: the ETag is the MD5", tc.name)
 		}
 		status, h, answer = ask(t, "GET", url+"/k", "")
-		if status != 200 || answer != body || h.Get(sseName) != "aws:kms" || h.Get(sseName+"-aws-kms-key-id") != tc.want ||
-			(h.Get(sseName+"-bucket-key-enabled") == "true") != (tc.name == "named") {
-			t.Errorf("%s: %d, %d bytes, %v", tc.name, status, len(answer), h)
+		switch {
+		case status != 200:
+			t.Errorf("%s: status = %v, want 200", tc.name, status)
+		case answer != body:
+			t.Errorf("%s: got %d bytes that differ from the %d written", tc.name, len(answer), len(body))
+		case h.Get(sseName) != "aws:kms":
+			t.Errorf("%s: encryption = %q, want %q", tc.name, h.Get(sseName), "aws:kms")
+		case h.Get(sseName+"-aws-kms-key-id") != tc.want:
+			t.Errorf("%s: aws-kms-key-id = %q, want %q", tc.name, h.Get(sseName+"-aws-kms-key-id"), tc.want)
+		case (h.Get(sseName+"-bucket-key-enabled") == "true") != (tc.name == "named"):
+			t.Errorf("%s: bucket-key-enabled = %q, want it only for the named key", tc.name, h.Get(sseName+"-bucket-key-enabled"))
 		}
 	}
 	copied := []string{"x-amz-copy-source", "bucket/k", sseName, "aws:kms", sseName + "-aws-kms-key-id", "other"}
 	if status, _, answer := ask(t, "PUT", url+"/k2", "", copied...); status != 200 {
 		t.Errorf("copy: %d %s", status, answer)
 	}
-	if status, h, answer := ask(t, "GET", url+"/k2", ""); status != 200 || answer != body || h.Get(sseName+"-aws-kms-key-id") != "other" {
-		t.Errorf("copy: %d %v", status, h)
+	switch status, h, answer := ask(t, "GET", url+"/k2", ""); {
+	case status != 200:
+		t.Errorf("copy: status = %v, want 200", status)
+	case answer != body:
+		t.Errorf("copy: got %d bytes that differ from the %d written", len(answer), len(body))
+	case h.Get(sseName+"-aws-kms-key-id") != "other":
+		t.Errorf("copy: aws-kms-key-id = %q, want %q", h.Get(sseName+"-aws-kms-key-id"), "other")
 	}
 	at := url + "/k3?partNumber=1&uploadId=" + uploadOf(t, url+"/k3", sseName, "aws:kms")
 	status, h, _ := ask(t, "PUT", at, body)
 	completeUpload(t, strings.Replace(at, "partNumber=1&", "", 1), kind{read: []string{}}, []string{strings.Trim(h.Get("ETag"), `"`)})
-	if status, h, answer := ask(t, "GET", url+"/k3", ""); status != 200 || answer != body || h.Get(sseName) != "aws:kms" {
-		t.Errorf("upload: %d %v", status, h)
+	switch status, h, answer := ask(t, "GET", url+"/k3", ""); {
+	case status != 200:
+		t.Errorf("upload: status = %v, want 200", status)
+	case answer != body:
+		t.Errorf("upload: got %d bytes that differ from the %d written", len(answer), len(body))
+	case h.Get(sseName) != "aws:kms":
+		t.Errorf("upload: encryption = %q, want %q", h.Get(sseName), "aws:kms")
 	}
 	if status != 200 || h.Get(sseName) != "aws:kms" {
 		t.Errorf("part: %d %v", status, h)

@@ -61,8 +61,13 @@ func FuzzRequest(f *testing.F) {
 		r.Header.Set(name, value)
 		w := httptest.NewRecorder()
 		g.ServeHTTP(w, r)
-		if w.Code < 200 || w.Code > 599 || w.Code == http.StatusInternalServerError || w.Header().Get("X-Amz-Request-Id") == "" {
-			t.Errorf("%s %s?%s %s: %s: %d %s", method, path, query, name, value, w.Code, w.Body)
+		switch {
+		case w.Code < 200 || w.Code > 599:
+			t.Errorf("status = %d, want 200 to 599", w.Code)
+		case w.Code == http.StatusInternalServerError:
+			t.Errorf("%s %s?%s with %s: %s got an internal error: %s", method, path, query, name, value, w.Body)
+		case w.Header().Get("X-Amz-Request-Id") == "":
+			t.Error("X-Amz-Request-Id is empty, want a value")
 		}
 	})
 }

@@ -67,8 +67,15 @@ func TestStoreDown(t *testing.T) {
 	for _, op := range []string{"GET /", "GET /bucket", "PUT /bucket2", "DELETE /bucket", "GET /bucket?location", "PUT /bucket/k", "GET /bucket/k", "DELETE /bucket/k", "GET /bucket/k?tagging", "POST /bucket/k?uploads", "GET /bucket?uploads", "HEAD /bucket/k", "HEAD /bucket"} {
 		method, path, _ := strings.Cut(op, " ")
 		status, h, body := ask(t, method, url+path, "")
-		if status != 503 || h.Get("Retry-After") == "" || method != "HEAD" && !strings.Contains(body, "<Code>ServiceUnavailable</Code>") || strings.Contains(body, "secret") {
-			t.Errorf("%s: %d %v %s", op, status, h, body)
+		switch {
+		case status != 503:
+			t.Errorf("%s: status = %v, want 503: %.300s", op, status, body)
+		case h.Get("Retry-After") == "":
+			t.Errorf("%s: Retry-After is empty, want a value", op)
+		case method != "HEAD" && !strings.Contains(body, "<Code>ServiceUnavailable</Code>"):
+			t.Errorf("%s: the body lacks the code ServiceUnavailable: %s", op, body)
+		case strings.Contains(body, "secret"):
+			t.Errorf("%s: the body must not contain %q: %s", op, "secret", body)
 		}
 	}
 	store.Fail(nil)
@@ -116,8 +123,13 @@ func TestPanic(t *testing.T) {
 	url := serveStore(t, s3g.DefaultConfig(), store, zerolog.New(&log))
 	for range 2 {
 		status, _, body := ask(t, "GET", url+"/bucket/k", "")
-		if status != 500 || !strings.Contains(body, "<Code>InternalError</Code>") || strings.Contains(body, "boom") {
-			t.Fatalf("%d %s", status, body)
+		switch {
+		case status != 500:
+			t.Fatalf("status = %v, want 500: %.300s", status, body)
+		case !strings.Contains(body, "<Code>InternalError</Code>"):
+			t.Fatalf("the body lacks %q: %s", "<Code>InternalError</Code>", body)
+		case strings.Contains(body, "boom"):
+			t.Fatalf("the body must not contain %q: %s", "boom", body)
 		}
 	}
 	if n := strings.Count(log.String(), "boom"); n != 2 {
@@ -187,8 +199,13 @@ func TestUnreadable(t *testing.T) {
 	}
 	url := serveStore(t, s3g.DefaultConfig(), store, zerolog.Nop())
 	status, h, body := ask(t, "GET", url+"/bucket/k", "")
-	if status != 503 || !strings.Contains(body, "ServiceUnavailable") || h.Get("Etag") != "" {
-		t.Fatalf("%d %v %s", status, h, body)
+	switch {
+	case status != 503:
+		t.Fatalf("status = %v, want 503: %.300s", status, body)
+	case !strings.Contains(body, "ServiceUnavailable"):
+		t.Fatalf("the body lacks %q: %s", "ServiceUnavailable", body)
+	case h.Get("Etag") != "":
+		t.Fatalf("Etag = %q, want %q", h.Get("Etag"), "")
 	}
 }
 
@@ -202,8 +219,13 @@ func TestSlowDown(t *testing.T) {
 		return client.Object{}, &ozerr.Error{Code: ozerr.Unavailable, Detail: ozerr.Busy}
 	}}
 	status, h, body := ask(t, "GET", serveStore(t, s3g.DefaultConfig(), store, zerolog.Nop())+"/bucket/k", "")
-	if status != 503 || !strings.Contains(body, "<Code>SlowDown</Code>") || h.Get("Retry-After") == "" {
-		t.Errorf("%d %s", status, body)
+	switch {
+	case status != 503:
+		t.Errorf("status = %v, want 503: %.300s", status, body)
+	case !strings.Contains(body, "<Code>SlowDown</Code>"):
+		t.Errorf("the body lacks %q: %s", "<Code>SlowDown</Code>", body)
+	case h.Get("Retry-After") == "":
+		t.Error("Retry-After is empty, want a value")
 	}
 }
 
@@ -257,8 +279,13 @@ func TestAccessLog(t *testing.T) {
 	ask(t, "GET", url+"/bucket/k?AWSAccessKeyId=me&Signature=PLANTED&Expires=4102444800", "")
 	ask(t, "GET", url+"/bucket/k", "", "Authorization", "AWS me:PLANTED", "Date", time.Now().UTC().Format(http.TimeFormat))
 	out := log.String()
-	if strings.Count(out, `"op":"GetObject"`) != 2 || !strings.Contains(out, `"caller":"me"`) || strings.Contains(out, "PLANTED") {
-		t.Error(out)
+	switch {
+	case strings.Count(out, `"op":"GetObject"`) != 2:
+		t.Errorf("got %d lines about GetObject, want 2:\n%s", strings.Count(out, `"op":"GetObject"`), out)
+	case !strings.Contains(out, `"caller":"me"`):
+		t.Errorf("the log lacks %q: %s", `"caller":"me"`, out)
+	case strings.Contains(out, "PLANTED"):
+		t.Errorf("the log must not contain %q: %s", "PLANTED", out)
 	}
 }
 
@@ -269,8 +296,15 @@ func TestServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if status, h, _ := ask(t, "PUT", "http://"+s.HTTPAddr()+"/bucket", ""); status != 200 || h.Get("Server") != "Ozone" || h.Get("X-Amz-Id-2") == "" || h.Get("Date") == "" {
-		t.Errorf("%d %v", status, h)
+	switch status, h, _ := ask(t, "PUT", "http://"+s.HTTPAddr()+"/bucket", ""); {
+	case status != 200:
+		t.Errorf("status = %v, want 200", status)
+	case h.Get("Server") != "Ozone":
+		t.Errorf("Server = %q, want %q", h.Get("Server"), "Ozone")
+	case h.Get("X-Amz-Id-2") == "":
+		t.Error("X-Amz-Id-2 is empty, want a value")
+	case h.Get("Date") == "":
+		t.Error("Date is empty, want a value")
 	}
 	if _, _, body := ask(t, "GET", "http://"+s.AdminAddr()+"/", ""); !strings.Contains(body, "Apache Ozone S3") {
 		t.Error(body)
@@ -286,7 +320,7 @@ func TestServer(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := s3g.Open(s3g.Config{}, newStore(t), zerolog.Nop()); err == nil {
-		t.Error("an empty configuration is taken")
+		t.Error("Open accepts an empty configuration, want an error")
 	}
 }
 
@@ -301,8 +335,19 @@ func TestFromConf(t *testing.T) {
 	set("ozone.s3g.bucket.recreate.conflict", "true")
 	set("mini.s3g.bucket.delete.uploads", "false")
 	cfg, err := s3g.FromConf(c)
-	if err != nil || !cfg.RecreateConflict || cfg.DeleteUploads || cfg.Domains[0] != "s3g.internal" || cfg.Region != "us-east-1" || cfg.HTTPAddress != "0.0.0.0:9878" {
-		t.Fatalf("%+v %v", cfg, err)
+	switch {
+	case err != nil:
+		t.Fatalf("got %v, want no error", err)
+	case !cfg.RecreateConflict:
+		t.Fatal("cfg.RecreateConflict = false, want true")
+	case cfg.DeleteUploads:
+		t.Fatal("cfg.DeleteUploads = true, want false")
+	case cfg.Domains[0] != "s3g.internal":
+		t.Fatalf("cfg.Domains[0] = %q, want %q", cfg.Domains[0], "s3g.internal")
+	case cfg.Region != "us-east-1":
+		t.Fatalf("cfg.Region = %q, want %q", cfg.Region, "us-east-1")
+	case cfg.HTTPAddress != "0.0.0.0:9878":
+		t.Fatalf("cfg.HTTPAddress = %q, want %q", cfg.HTTPAddress, "0.0.0.0:9878")
 	}
 	set("mini.s3g.drain.timeout", "5m")
 	if cfg, err := s3g.FromConf(c); err != nil || cfg.DrainTimeout != 5*time.Minute {
@@ -318,8 +363,13 @@ func TestFromConf(t *testing.T) {
 		t.Fatal(err)
 	}
 	set("ozone.admin.key.file", path)
-	if cfg, err := s3g.FromConf(c); err != nil || !cfg.Secure || !bytes.Equal(cfg.AdminKey, key) {
-		t.Errorf("secure mode starts open, or with another key: %v", err)
+	switch cfg, err := s3g.FromConf(c); {
+	case err != nil:
+		t.Errorf("got %v, want no error", err)
+	case !cfg.Secure:
+		t.Error("cfg.Secure = false, want true")
+	case !bytes.Equal(cfg.AdminKey, key):
+		t.Errorf("admin key = %x, want %x", cfg.AdminKey, key)
 	}
 }
 
@@ -463,8 +513,13 @@ func TestCopyOfASourceThatNeverRests(t *testing.T) {
 		}
 	}
 	status, header, body := ask(t, "PUT", url+"/bucket/copy", "", "x-amz-copy-source", "bucket/k")
-	if status != 503 || !strings.Contains(body, "SlowDown") || header.Get("Retry-After") == "" {
-		t.Errorf("%d %v %s", status, header, body)
+	switch {
+	case status != 503:
+		t.Errorf("status = %v, want 503: %.300s", status, body)
+	case !strings.Contains(body, "SlowDown"):
+		t.Errorf("the body lacks %q: %s", "SlowDown", body)
+	case header.Get("Retry-After") == "":
+		t.Error("Retry-After is empty, want a value")
 	}
 }
 

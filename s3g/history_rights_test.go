@@ -30,8 +30,8 @@ func (w *town) attach(user, policy string) string {
 
 func (w *town) historian(user string) string { return w.attach(user, "OzoneHistoryAccess") }
 
-// member creates a user of IAM with one statement, and returns its name.
-func (w *town) member(name, statement string) string {
+// iamUser creates a user of IAM with one statement, and returns its name.
+func (w *town) iamUser(name, statement string) string {
 	w.Helper()
 	return w.userWith(name, `{"Version":"2012-10-17","Statement":{"Effect":"Allow",`+statement+`}}`)
 }
@@ -79,9 +79,9 @@ func TestNewUserWithAnOldName(t *testing.T) {
 	w.ok("root", "DELETE /gone/diary", "")
 	w.ok("root", "DELETE /gone", "")
 	undelete := "POST /gone?ozone-undelete=" + between(w.ok("root", "GET /?ozone-deleted", ""), `"ID":"`, `"`)
-	w.denied(w.member("gone", rights), undelete, "")
+	w.denied(w.iamUser("gone", rights), undelete, "")
 
-	kim := w.member("bucket", rights)
+	kim := w.iamUser("bucket", rights)
 	w.denied(kim, "GET /bucket/.snapshot/before/diary", "")
 	w.denied(kim, "GET /bucket?prefix=.snapshot/", "")
 	w.denied(kim, "POST /bucket?ozone-undo=before", "")
@@ -123,8 +123,13 @@ func TestLockedSnapshot(t *testing.T) {
 	w.snapshot("open")
 	w.ok("root", "DELETE /bucket/a", "")
 	w.ok("root", "DELETE /bucket/b", "")
-	if all, err := c.MeasureSnapshots(ctx, ref); err != nil || all[0].ExclusiveBytes != 0 || all[1].ExclusiveBytes != 2 {
-		t.Errorf("what each snapshot alone keeps: %+v, %v", all, err)
+	switch all, err := c.MeasureSnapshots(ctx, ref); {
+	case err != nil:
+		t.Errorf("got %v, want no error", err)
+	case all[0].ExclusiveBytes != 0:
+		t.Errorf("all[0].ExclusiveBytes = %v, want 0", all[0].ExclusiveBytes)
+	case all[1].ExclusiveBytes != 2:
+		t.Errorf("all[1].ExclusiveBytes = %v, want 2", all[1].ExclusiveBytes)
 	}
 	if c.LockSnapshot(ctx, ref, "locked", client.LatestTime().Add(time.Second)) == nil {
 		t.Fatal("a lock was accepted whose end cannot be stored")
@@ -139,12 +144,22 @@ func TestLockedSnapshot(t *testing.T) {
 			t.Errorf("attempt %d: %v", i, err)
 		}
 	}
-	if done, err := c.PurgeHistory(ctx, ref, client.PurgeOptions{Snapshots: true}); err != nil || done.Objects != 1 || done.Locked != 1 {
-		t.Errorf("the purge: %+v, %v", done, err)
+	switch done, err := c.PurgeHistory(ctx, ref, client.PurgeOptions{Snapshots: true}); {
+	case err != nil:
+		t.Errorf("after the purge: got %v, want no error", err)
+	case done.Objects != 1:
+		t.Errorf("after the purge: done.Objects = %v, want 1", done.Objects)
+	case done.Locked != 1:
+		t.Errorf("after the purge: done.Locked = %v, want 1", done.Locked)
 	}
 	w.reads("root", "/bucket/.snapshot/locked/a", "a")
-	if all, err := c.ListSnapshots(ctx, ref); err != nil || all[0].Incomplete || !all[1].Incomplete {
-		t.Errorf("after the purge: %+v, %v", all, err)
+	switch all, err := c.ListSnapshots(ctx, ref); {
+	case err != nil:
+		t.Errorf("after the purge: got %v, want no error", err)
+	case all[0].Incomplete:
+		t.Error("after the purge: all[0].Incomplete = true, want false")
+	case !all[1].Incomplete:
+		t.Error("after the purge: all[1].Incomplete = false, want true")
 	}
 }
 
@@ -241,8 +256,13 @@ func TestSessionsOfARoleAreOneUserOfTheHistory(t *testing.T) {
 		}
 	}
 	all, err := standalone.ClientOf(w.cluster).ListChangeSets(t.Context(), client.S3Bucket("office"), client.UndoOptions{})
-	if err != nil || len(all) != 1 || !strings.HasPrefix(all[0].Description, "role/app deleted 2 objects") {
-		t.Errorf("%v, %v", all, err)
+	switch {
+	case err != nil:
+		t.Errorf("got %v, want no error", err)
+	case len(all) != 1:
+		t.Errorf("len(all) = %v, want 1", len(all))
+	case !strings.HasPrefix(all[0].Description, "role/app deleted 2 objects"):
+		t.Errorf("got %q, want the prefix %q", all[0].Description, "role/app deleted 2 objects")
 	}
 }
 

@@ -31,7 +31,7 @@ func (w *town) reads(who, path, want string, header ...string) {
 }
 
 // undo undoes the changes of "bucket" as the console does, and checks the keys in the response, each with its
-// error. It returns the moment before the undo.
+// error. It returns the point in time before the undo.
 func (w *town) undo(who, query, want string, header ...string) string {
 	w.Helper()
 	var page struct {
@@ -223,7 +223,7 @@ func TestPoliciesApplyToThePast(t *testing.T) {
 	}
 }
 
-// A Deny for one version also holds if the request names it by a moment.
+// A Deny for one version also holds if the request names it by a point in time.
 func TestDeniedVersionInThePast(t *testing.T) {
 	w := newTown(t)
 	w.ok("alice", "PUT /bucket", "")
@@ -272,7 +272,7 @@ func TestThePastIsNotPublic(t *testing.T) {
 	}
 }
 
-// A presigned URL has the permissions of its signer, for the moment that was signed.
+// A presigned URL has the permissions of its signer, for the point in time that was signed.
 func TestPresignedURLsInThePast(t *testing.T) {
 	w := newTown(t)
 	w.ok("alice", "PUT /bucket", "")

@@ -64,8 +64,13 @@ func (w *world) credentials(t *testing.T, s conformance.Signer, service string, 
 func TestUserNameWithComma(t *testing.T) {
 	w := newWorld(t)
 	status, code, body := w.query(t, w.administrator(t), "iam", "CreateUser", "UserName", "last,first")
-	if status != 400 || code != "ValidationError" || !strings.Contains(body, "last,first") {
-		t.Errorf("%d %s", status, body)
+	switch {
+	case status != 400:
+		t.Errorf("status = %v, want 400: %.300s", status, body)
+	case code != "ValidationError":
+		t.Errorf("code = %q, want %q", code, "ValidationError")
+	case !strings.Contains(body, "last,first"):
+		t.Errorf("the body lacks %q: %s", "last,first", body)
 	}
 }
 

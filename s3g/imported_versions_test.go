@@ -58,8 +58,13 @@ func TestReplicaHeadersAreSigned(t *testing.T) {
 			for i := 0; i < len(old); i += 2 {
 				req.Header.Set(old[i], old[i+1])
 			}
-			if status, code, body := answer(t, req); status != 403 || code != "AccessDenied" || !strings.Contains(body, "x-minio-source-mtime") {
-				t.Errorf("%s %s: %d %s", name, method, status, body)
+			switch status, code, body := answer(t, req); {
+			case status != 403:
+				t.Errorf("%s %s: status = %v, want 403: %.300s", name, method, status, body)
+			case code != "AccessDenied":
+				t.Errorf("%s %s: code = %q, want %q", name, method, code, "AccessDenied")
+			case !strings.Contains(body, "x-minio-source-mtime"):
+				t.Errorf("%s %s: the body lacks %q: %s", name, method, "x-minio-source-mtime", body)
 			}
 		}
 	}

@@ -185,8 +185,13 @@ func TestPostRedirect(t *testing.T) {
 			}
 			continue
 		}
-		if status != 303 || h.Get("Location") != tc.want || h.Get("Etag") == "" {
-			t.Errorf("%s: %d %v", tc.to, status, h)
+		switch {
+		case status != 303:
+			t.Errorf("%s: status = %v, want 303", tc.to, status)
+		case h.Get("Location") != tc.want:
+			t.Errorf("%s: Location = %q, want %q", tc.to, h.Get("Location"), tc.want)
+		case h.Get("Etag") == "":
+			t.Errorf("%s: Etag is empty, want a value", tc.to)
 		}
 	}
 }

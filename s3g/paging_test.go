@@ -100,9 +100,13 @@ func TestPartsAreFoundByNumberAndNotByPosition(t *testing.T) {
 	checkPages := func(get func(after string) (http.Header, string)) {
 		for after, want := range map[string]string{"0": "2", "1": "2", "2": "7", "5": "7"} {
 			_, page := get(after)
-			if between(page, "<PartNumber>", "<") != want || between(page, "<NextPartNumberMarker>", "<") != want ||
-				strings.Contains(page, "<IsTruncated>true") != (want == "2") {
-				t.Errorf("after part %s: %s", after, page)
+			switch {
+			case between(page, "<PartNumber>", "<") != want:
+				t.Errorf("after part %s: want the part %s, got %s", after, want, page)
+			case between(page, "<NextPartNumberMarker>", "<") != want:
+				t.Errorf("after part %s: want the next marker %s, got %s", after, want, page)
+			case strings.Contains(page, "<IsTruncated>true") != (want == "2"):
+				t.Errorf("after part %s: want IsTruncated %t, got %s", after, want == "2", page)
 			}
 		}
 	}

@@ -196,7 +196,7 @@ func TestGroupsInConditions(t *testing.T) {
 	w.done(t, admin, "CreateGroup", "GroupName", "guests")
 	w.done(t, admin, "AddUserToGroup", "GroupName", "guests", "UserName", "ann")
 	w.share(t, "Deny", `"Principal":"*","Condition":{"ForAnyValue:StringEquals":{"aws:groups":["guests"]}}`)
-	w.reads(t, "a member", ann, false)
+	w.reads(t, "a group member", ann, false)
 	w.reads(t, "another user", ben, true)
 }
 

@@ -281,10 +281,15 @@ func TestExpiringKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = s.Close() }()
-	if p := waitForProblems(t, cluster, 1)[0]; p.Title != "Access keys expire soon, or have expired" || len(p.Items) != 2 ||
-		!strings.HasPrefix(p.Items[0], "EXPIRED of alice expired on 2") ||
-		!strings.HasPrefix(p.Items[1], "SOON of alice expires on 2") {
-		t.Errorf("%+v", p)
+	switch p := waitForProblems(t, cluster, 1)[0]; {
+	case p.Title != "Access keys expire soon, or have expired":
+		t.Errorf("p.Title = %q, want %q", p.Title, "Access keys expire soon, or have expired")
+	case len(p.Items) != 2:
+		t.Errorf("len(p.Items) = %v, want 2", len(p.Items))
+	case !strings.HasPrefix(p.Items[0], "EXPIRED of alice expired on 2"):
+		t.Errorf("got %q, want the prefix %q", p.Items[0], "EXPIRED of alice expired on 2")
+	case !strings.HasPrefix(p.Items[1], "SOON of alice expires on 2"):
+		t.Errorf("got %q, want the prefix %q", p.Items[1], "SOON of alice expires on 2")
 	}
 	quotes := advice.Quotes{"access-keys-expiring": "delete the old keys. Or change when the keys expire"}
 	statusOf(t, cluster).Follow(t, quotes, func() {

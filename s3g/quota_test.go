@@ -34,7 +34,12 @@ func TestQuotaExceeded(t *testing.T) {
 	want("PUT", "/bucket/other", "x", 403, "QuotaExceeded")
 	want("DELETE", "/bucket/k", "", 204, "")
 	want("PUT", "/bucket/other", "x", 200, "")
-	if u, err := store.Usage(t.Context(), of); err != nil || u.Bytes != 1 || u.Objects != 1 {
-		t.Errorf("usage %+v, %v", u, err)
+	switch u, err := store.Usage(t.Context(), of); {
+	case err != nil:
+		t.Errorf("got %v, want no error", err)
+	case u.Bytes != 1:
+		t.Errorf("u.Bytes = %v, want 1", u.Bytes)
+	case u.Objects != 1:
+		t.Errorf("u.Objects = %v, want 1", u.Objects)
 	}
 }

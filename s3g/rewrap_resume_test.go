@@ -47,8 +47,11 @@ func TestInterruptedRewrapIsResumedAndReportsItsProgress(t *testing.T) {
 	before := s.seen(paths)
 	s.restart("new:B", "old:A")
 	done := s.interruptRewrap(objects-1, "new:B=\nold:A=\n")
-	if done == 0 || done >= objects || s.seen(paths) != before {
-		t.Fatalf("the interruption after %d data keys is not in the middle, or has changed objects", done)
+	switch {
+	case done == 0 || done >= objects:
+		t.Fatalf("interrupted after %d data keys, want 1 to %d", done, objects-1)
+	case s.seen(paths) != before:
+		t.Fatalf("after the interruption the objects are %.300v, want %.300v", s.seen(paths), before)
 	}
 
 	c, shown := standalone.ClientOf(s.Cluster), uint64(0)

@@ -310,8 +310,13 @@ func TestWebsitesAreAnonymous(t *testing.T) {
 	}
 	w.must(t, "PUT", "/alices?website", "<WebsiteConfiguration><IndexDocument><Suffix>key</Suffix></IndexDocument><ErrorDocument><Key>key</Key></ErrorDocument></WebsiteConfiguration>")
 	for _, signed := range []bool{true, false} {
-		if status, body := page("GET", signed); status != 403 || strings.Contains(body, treasure) || !strings.Contains(body, "AccessDenied") {
-			t.Errorf("a private page, signed %t: %d %s", signed, status, body)
+		switch status, body := page("GET", signed); {
+		case status != 403:
+			t.Errorf("a private page, signed %t: status = %v, want 403: %.300s", signed, status, body)
+		case strings.Contains(body, treasure):
+			t.Errorf("a private page, signed %t: the body must not contain %q: %s", signed, treasure, body)
+		case !strings.Contains(body, "AccessDenied"):
+			t.Errorf("a private page, signed %t: the body lacks %q: %s", signed, "AccessDenied", body)
 		}
 		for _, method := range []string{"PUT", "POST", "DELETE"} {
 			if status, body := page(method, signed); status != 405 {
@@ -372,8 +377,14 @@ func TestSecurityTable(t *testing.T) {
 					case !slices.Contains(allowed, got):
 						t.Errorf("%s: %s, want %q\n%s", where, got, allowed, body)
 					}
-					if c.header != "" && (strings.Contains(body, treasure) || strings.Contains(body, w.upload) && code != "SignatureDoesNotMatch" || strings.Contains(body, "<Name>alices</Name>")) {
-						t.Errorf("%s reveals data of alice: %s", where, body)
+					switch {
+					case c.header == "": // this caller may see the data
+					case strings.Contains(body, treasure):
+						t.Errorf("%s: the response reveals alice's object: %s", where, body)
+					case strings.Contains(body, w.upload) && code != "SignatureDoesNotMatch":
+						t.Errorf("%s: the response reveals alice's upload id: %s", where, body)
+					case strings.Contains(body, "<Name>alices</Name>"):
+						t.Errorf("%s: the response reveals alice's bucket: %s", where, body)
 					}
 				}
 			}
@@ -396,8 +407,13 @@ func (w *world) unchanged(t *testing.T) {
 		"/alices?list-type=2": "<KeyCount>1</KeyCount>", "/alices/part?uploadId=" + w.upload: "<IsTruncated>false",
 		"/alices?acl": "FULL_CONTROL", "/alices/key?acl": "FULL_CONTROL", "/alices/key?tagging": "<TagSet></TagSet>",
 	} {
-		if got := w.must(t, "GET", path, ""); !strings.Contains(got, want) || strings.Contains(got, "AllUsers") || strings.Contains(got, "<Part>") {
-			t.Errorf("%s: %s", path, got)
+		switch got := w.must(t, "GET", path, ""); {
+		case !strings.Contains(got, want):
+			t.Errorf("%s: the response lacks %q: %s", path, want, got)
+		case strings.Contains(got, "AllUsers"):
+			t.Errorf("%s: the response must not contain %q: %s", path, "AllUsers", got)
+		case strings.Contains(got, "<Part>"):
+			t.Errorf("%s: the response must not contain %q: %s", path, "<Part>", got)
 		}
 	}
 }

@@ -142,8 +142,13 @@ func TestUploadPartCopySharesBlocks(t *testing.T) {
 	expect(t, "DELETE", url+"/bucket/source", "", 204, "")
 	for _, key := range []string{"shared", "other"} {
 		h, body := expect(t, "GET", url+"/bucket/"+key, "", 200, "", "X-Amz-Checksum-Mode", "ENABLED")
-		if sum := "X-Amz-Checksum-Crc64nvme"; body != bodies[0]+bodies[1] || h.Get(sum) == "" || h.Get(sum) != want.Get(sum) {
-			t.Errorf("%s has %d bytes and the headers %v", key, len(body), h)
+		switch sum := "X-Amz-Checksum-Crc64nvme"; {
+		case body != bodies[0]+bodies[1]:
+			t.Errorf("%s: got %d bytes that differ from the two parts of the source", key, len(body))
+		case h.Get(sum) == "":
+			t.Errorf("%s: the header %s is missing", key, sum)
+		case h.Get(sum) != want.Get(sum):
+			t.Errorf("%s: checksum = %q, want %q", key, h.Get(sum), want.Get(sum))
 		}
 	}
 }

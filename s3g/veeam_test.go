@@ -27,8 +27,13 @@ func TestVeeam(t *testing.T) {
 	}
 	w.ok("alice", "PUT /bucket/k", "12345")
 	w.ok("root", "PUT /bucket?ozone-quota", `{"QuotaBytes":100000}`)
-	if c := capacity(); c.Capacity != 100000 || c.Used != 5 || c.Available != 99995 {
-		t.Errorf("with a quota: %+v", c)
+	switch c := capacity(); {
+	case c.Capacity != 100000:
+		t.Errorf("with a quota: c.Capacity = %v, want 100000", c.Capacity)
+	case c.Used != 5:
+		t.Errorf("with a quota: c.Used = %v, want 5", c.Used)
+	case c.Available != 99995:
+		t.Errorf("with a quota: c.Available = %v, want 99995", c.Available)
 	}
 	w.ok("alice", "HEAD "+folder+"system.xml", "")
 	if part := w.ok("alice", "GET "+folder+"system.xml", "", "Range", "bytes=0-4"); part != "<?xml" {

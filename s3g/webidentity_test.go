@@ -165,8 +165,13 @@ func TestCodesGoToTheProvider(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if status, code, body := w.send(t, r); code != tc.want || asked || strings.Contains(body, "4711") {
-			t.Errorf("%s: %d %s, want %s; asked: %v", name, status, body, tc.want, asked)
+		switch status, code, body := w.send(t, r); {
+		case code != tc.want:
+			t.Errorf("%s: got %d %s, want the code %s", name, status, body, tc.want)
+		case asked:
+			t.Errorf("%s: asked = true, want false", name)
+		case strings.Contains(body, "4711"):
+			t.Errorf("%s: the body must not contain %q: %s", name, "4711", body)
 		}
 	}
 }
@@ -204,8 +209,15 @@ func TestSignInPages(t *testing.T) {
 	}
 	do("TagOpenIDConnectProvider", "OpenIDConnectProviderArn", providerARN(p), "Tags.member.1.Key", "console", "Tags.member.1.Value", "Company")
 	list := pages()
-	if len(list) != 1 || list[0].Title != "Company" || list[0].URL != p.URL+"/authorize" || list[0].Scope != "openid email" {
-		t.Fatalf("%v", list)
+	switch {
+	case len(list) != 1:
+		t.Fatalf("len(list) = %v, want 1", len(list))
+	case list[0].Title != "Company":
+		t.Fatalf("list[0].Title = %q, want %q", list[0].Title, "Company")
+	case list[0].URL != p.URL+"/authorize":
+		t.Fatalf("list[0].URL = %v, want %v", list[0].URL, p.URL+"/authorize")
+	case list[0].Scope != "openid email":
+		t.Fatalf("list[0].Scope = %q, want %q", list[0].Scope, "openid email")
 	}
 
 	valid := map[string]string{"Provider": list[0].Provider, "Code": p.Code(console, "verifier"), "Verifier": "verifier", "Redirect": console}
@@ -238,8 +250,15 @@ func TestSignInPages(t *testing.T) {
 		Roles          []struct{ Name, ARN string }
 	}
 	status, _, body := redeem("Code", valid["Code"])
-	if err := json.Unmarshal([]byte(body), &person); err != nil || person.Session != "ann@example.com" || len(person.Roles) != 1 || person.Roles[0].Name != "readers" {
-		t.Fatalf("%d %s", status, body)
+	switch err := json.Unmarshal([]byte(body), &person); {
+	case err != nil:
+		t.Fatalf("got %d %s, want JSON: %v", status, body, err)
+	case person.Session != "ann@example.com":
+		t.Fatalf("person.Session = %q, want %q", person.Session, "ann@example.com")
+	case len(person.Roles) != 1:
+		t.Fatalf("len(person.Roles) = %v, want 1", len(person.Roles))
+	case person.Roles[0].Name != "readers":
+		t.Fatalf("person.Roles[0].Name = %q, want %q", person.Roles[0].Name, "readers")
 	}
 	w.credentials(t, conformance.Signer{}, "", "AssumeRoleWithWebIdentity", "RoleArn", person.Roles[0].ARN, "RoleSessionName", person.Session, "WebIdentityToken", person.Token)
 	if _, code, _ := redeem("Code", valid["Code"]); code != "InvalidIdentityToken" {

@@ -110,7 +110,7 @@ func TestErrorsNameKeyValueAndSource(t *testing.T) {
 	_, file := site(t, property("ozone.scm.block.size", "huge")+property("ozone.security.enabled", "yes"))
 	_, err := Load(Options{File: file, Defines: []string{"hdds.heartbeat.interval=30"}})
 	if err == nil {
-		t.Fatal("no error")
+		t.Fatal("Load accepts three invalid values, want an error")
 	}
 	for _, want := range []string{file, "ozone.scm.block.size", `"huge"`, "ozone.security.enabled", `"yes"`, "command line", "hdds.heartbeat.interval", `"30"`} {
 		if !strings.Contains(err.Error(), want) {
@@ -126,8 +126,13 @@ func TestUnknownKeysWarn(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := strings.Join(c.Warnings(), "\n")
-	if !strings.Contains(w, "ozone.om.adress is ignored (did you mean ozone.om.address?)") || !strings.Contains(w, "no.such is ignored") || strings.Contains(w, "data.root") {
-		t.Errorf("warnings:\n%s", w)
+	switch {
+	case !strings.Contains(w, "ozone.om.adress is ignored (did you mean ozone.om.address?)"):
+		t.Errorf("the warning text lacks %q: %s", "ozone.om.adress is ignored (did you mean ozone.om.address?)", w)
+	case !strings.Contains(w, "no.such is ignored"):
+		t.Errorf("the warning text lacks %q: %s", "no.such is ignored", w)
+	case strings.Contains(w, "data.root"):
+		t.Errorf("the warning text must not contain %q: %s", "data.root", w)
 	}
 	if got := c.Strings("hdds.datanode.dir"); !slices.Equal(got, []string{"/d/a", "/d/b"}) {
 		t.Errorf("dirs %q", got)

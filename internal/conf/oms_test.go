@@ -34,22 +34,32 @@ func TestOMs(t *testing.T) {
 		t.Errorf("an om without ozone.om.node.id: %v", err)
 	}
 	c = load(t, append(slices.Clone(threeOMs), "ozone.om.node.id=om2", "ozone.om.http-address.cluster.om2=:8")...)
-	if own, all, err := c.OwnOM(); err != nil || own != want[1] || len(all) != 3 {
-		t.Errorf("%v %v %v", own, all, err)
+	switch own, all, err := c.OwnOM(); {
+	case err != nil:
+		t.Errorf("got %v, want no error", err)
+	case own != want[1]:
+		t.Errorf("own = %v, want %v", own, want[1])
+	case len(all) != 3:
+		t.Errorf("len(all) = %v, want 3", len(all))
 	}
 	if key, err := c.OMHTTPKey(); err != nil || c.Dial(key) != "127.0.0.1:8" {
 		t.Errorf("web at %s, %v", key, err)
 	}
 	i := slices.IndexFunc(c.Dump(), func(s Setting) bool { return s.Name == "ozone.om.ratis.port.cluster.om3" && s.Value == "7" })
 	if i < 0 {
-		t.Error("a key of one om is not shown")
+		t.Error("Dump lacks ozone.om.ratis.port.cluster.om3 with the value 7")
 	}
 }
 
 func TestOMsWithoutAService(t *testing.T) {
 	c := load(t, "ozone.om.address=host")
-	if own, all, err := c.OwnOM(); err != nil || own != (OM{ID: "om1", Address: "host:9862"}) || len(all) != 1 {
-		t.Errorf("%v %v %v", own, all, err)
+	switch own, all, err := c.OwnOM(); {
+	case err != nil:
+		t.Errorf("got %v, want no error", err)
+	case own != (OM{ID: "om1", Address: "host:9862"}):
+		t.Errorf("own = %v, want %v", own, OM{ID: "om1", Address: "host:9862"})
+	case len(all) != 1:
+		t.Errorf("len(all) = %v, want 1", len(all))
 	}
 	if key, err := c.OMHTTPKey(); err != nil || key != "ozone.om.http-address" {
 		t.Errorf("web at %s, %v", key, err)
@@ -77,6 +87,6 @@ func TestWrongOMs(t *testing.T) {
 		t.Errorf("warnings %q", w)
 	}
 	if _, err := Load(Options{Defines: []string{"ozone.om.ratis.port.cluster.om1=many"}}); err == nil {
-		t.Error("a port that is no number")
+		t.Error("Load accepts a port that is no number, want an error")
 	}
 }

@@ -76,7 +76,7 @@ func TestShedClientDoesNotRead(t *testing.T) {
 	select {
 	case <-done:
 	case <-time.After(time.Minute):
-		t.Error("it waits for the client")
+		t.Error("closing a connection still waits for the client after a minute")
 		_ = stuck.Close()
 		<-done
 	}

@@ -202,7 +202,7 @@ func TestCommandLine(t *testing.T) {
 	} {
 		t.Run(tc.args, func(t *testing.T) {
 			var out, errout buffer
-			p := program(newFake(), func(*conf.Config) { t.Error("it was opened") })
+			p := program(newFake(), func(*conf.Config) { t.Error("the server was opened, want the program to exit before that") })
 			if code := p.Run(t.Context(), strings.Fields(tc.args), nil, &out, &errout); code != tc.code {
 				t.Errorf("code %d", code)
 			}

@@ -24,7 +24,7 @@ func TestLimitRisesWithTheHeapAndFallsAgain(t *testing.T) {
 		return debug.SetMemoryLimit(-1)
 	}
 	index := make([]byte, 100<<20)
-	testenv.Eventually(t, "the limit leaves room above the heap", func() bool { return limit() > 115<<20 })
+	testenv.Eventually(t, "the limit leaves a margin above the heap", func() bool { return limit() > 115<<20 })
 	runtime.KeepAlive(index)
 	testenv.Eventually(t, "the limit is the share", func() bool { return limit() == 48<<20 })
 }

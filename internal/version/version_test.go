@@ -21,6 +21,6 @@ func TestRead(t *testing.T) {
 		t.Error(got)
 	}
 	if Get().Version == "" {
-		t.Error("no version")
+		t.Error("Get returns an empty version")
 	}
 }

@@ -60,8 +60,13 @@ func TestKey(t *testing.T) {
 		"logs/000000000000/us-east-1/b/2026/02/06/2026-02-06-00-00-00-": partitioned,
 		"logs/000000000000/us-east-1/b/2026/02/07/2026-02-07-01-02-03-": byDelivery,
 	} {
-		if got := target.key("b", day, now); !strings.HasPrefix(got, want) || len(got) != len(want)+16 || got == target.key("b", day, now) {
-			t.Errorf("%s, want %s and an id", got, want)
+		switch got := target.key("b", day, now); {
+		case !strings.HasPrefix(got, want):
+			t.Errorf("got %q, want the prefix %q", got, want)
+		case len(got) != len(want)+16:
+			t.Errorf("got %q, want %q and an id of 16 characters", got, want)
+		case got == target.key("b", day, now):
+			t.Errorf("got the key %q twice, want different ones", got)
 		}
 	}
 }
@@ -111,24 +116,36 @@ func TestDelivery(t *testing.T) {
 	l.Add(testRecord("b"))
 	l.Add(testRecord("without"))
 	l.deliver(t.Context(), false)
-	if l.Wants("without") || !l.Wants("b") || len(l.batches) != 1 {
-		t.Errorf("%d batches", len(l.batches))
+	switch {
+	case l.Wants("without"):
+		t.Error("l.Wants(without) = true, want false")
+	case !l.Wants("b"):
+		t.Error("l.Wants(b) = false, want true")
+	case len(l.batches) != 1:
+		t.Errorf("len(l.batches) = %v, want 1", len(l.batches))
 	}
 	l.Changed("without")
 	if !l.Wants("without") {
-		t.Error("a change has no effect")
+		t.Error("after Changed, the bucket is still cached as having no log")
 	}
 	asked := s.asked
 	l.deliver(t.Context(), false)
 	if s.asked != asked {
-		t.Error("it looks for the target before the lines are due")
+		t.Errorf("got %d lookups of the target before the lines are due, want none", s.asked-asked)
 	}
 	l.Flush(t.Context())
 	l.Add(testRecord("b"))
 	s.refuse = false
 	l.Flush(t.Context())
-	if len(s.objects) != 1 || strings.Count(s.objects[0], "owner b [") != 2 || l.size != 0 || len(l.batches) != 0 {
-		t.Errorf("%d bytes left: %q", l.size, s.objects)
+	switch {
+	case len(s.objects) != 1:
+		t.Errorf("len(s.objects) = %v, want 1", len(s.objects))
+	case strings.Count(s.objects[0], "owner b [") != 2:
+		t.Errorf("got the log %q, want two lines", s.objects[0])
+	case l.size != 0:
+		t.Errorf("l.size = %v, want 0", l.size)
+	case len(l.batches) != 0:
+		t.Errorf("len(l.batches) = %v, want 0", len(l.batches))
 	}
 }
 
@@ -144,7 +161,7 @@ func TestRun(t *testing.T) {
 	select {
 	case <-s.stored:
 	case <-time.After(time.Minute):
-		t.Error("nothing is stored")
+		t.Error("Run has stored no log object within a minute")
 	}
 }
 
@@ -158,8 +175,13 @@ func TestMemory(t *testing.T) {
 		l.Add(r)
 	}
 	l.Add(testRecord("another"))
-	if l.size > maxMemory+2<<20 || s.lost < 60 || len(l.batches) != 1 {
-		t.Errorf("%d bytes of %d buckets, %v lines were lost", l.size, len(l.batches), s.lost)
+	switch {
+	case l.size > maxMemory+2<<20:
+		t.Errorf("l.size = %v, want at most %v", l.size, maxMemory+2<<20)
+	case s.lost < 60:
+		t.Errorf("s.lost = %v, want at least 60", s.lost)
+	case len(l.batches) != 1:
+		t.Errorf("len(l.batches) = %v, want 1", len(l.batches))
 	}
 }
 

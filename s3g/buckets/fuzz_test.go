@@ -97,8 +97,15 @@ func TestVolumeFor(t *testing.T) {
 	seen := map[string]string{}
 	for _, key := range []string{long, long + "k", "anonymous", "user@EXAMPLE.COM", "user@example.org", "a b", "a_b", "-", "é", "a..b", "a-", "testuser/s3g@REALM"} {
 		v := VolumeFor(key)
-		if !bucketname.Valid(v) || v != VolumeFor(key) || v == AnonymousVolume || seen[v] != "" {
-			t.Errorf("%q: %q (also %q)", key, v, seen[v])
+		switch {
+		case !bucketname.Valid(v):
+			t.Errorf("%q: got the volume %q, want a valid name", key, v)
+		case v != VolumeFor(key):
+			t.Errorf("%q: got the volume %q and then %q, want the same", key, v, VolumeFor(key))
+		case v == AnonymousVolume:
+			t.Errorf("%q: got the volume %q, which is that of anonymous callers", key, v)
+		case seen[v] != "":
+			t.Errorf("%q: got the volume %q, which %q has too", key, v, seen[v])
 		}
 		seen[v] = key
 	}

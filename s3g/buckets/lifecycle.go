@@ -225,7 +225,7 @@ func readExpiration(r *expiration.Rule, x *s3xml.LifecycleRule) (err error) {
 		r.ExpireDays, err = positiveDays(*e.Days, "'Days' for Expiration action must be a positive integer")
 	case e.Date != nil:
 		r.ExpireDateNs, err = midnight(*e.Date)
-		// What remains is ExpiredObjectDeleteMarker. Delete markers have no tags and no size to filter by.
+	// What remains is ExpiredObjectDeleteMarker. Delete markers have no tags and no size to filter by.
 	case len(r.Tags) > 0:
 		return s3err.InvalidRequest.With("ExpiredObjectDeleteMarker cannot be specified with Tags.")
 	case filtersBySize(r):

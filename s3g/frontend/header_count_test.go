@@ -20,6 +20,6 @@ func TestLinesBehindARequestArriveInSmallPortions(t *testing.T) {
 		received = append(received, buffer[:n]...)
 	}
 	if string(received) != sent {
-		t.Error("the bytes have changed")
+		t.Errorf("received %d bytes that differ from the %d sent", len(received), len(sent))
 	}
 }

@@ -30,9 +30,15 @@ func FuzzAttributes(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(doc.Parts) > p.limit || doc.PartsCount != len(parts) || *doc.NextPartNumberMarker < p.after ||
-			*doc.IsTruncated != (p.after < 17 && *doc.NextPartNumberMarker != 17) {
-			t.Fatalf("%+v: %+v", p, doc)
+		switch {
+		case len(doc.Parts) > p.limit:
+			t.Fatalf("%+v: len(doc.Parts) = %v, want at most %v", p, len(doc.Parts), p.limit)
+		case doc.PartsCount != len(parts):
+			t.Fatalf("%+v: doc.PartsCount = %v, want %v", p, doc.PartsCount, len(parts))
+		case *doc.NextPartNumberMarker < p.after:
+			t.Fatalf("%+v: doc.NextPartNumberMarker = %v, want at least %v", p, *doc.NextPartNumberMarker, p.after)
+		case *doc.IsTruncated != (p.after < 17 && *doc.NextPartNumberMarker != 17):
+			t.Fatalf("%+v: IsTruncated = %t with the next marker %d, want the opposite", p, *doc.IsTruncated, *doc.NextPartNumberMarker)
 		}
 	})
 }
@@ -60,8 +66,16 @@ func FuzzParseRange(f *testing.F) {
 			return
 		}
 		s, ok, err := parseRange(header, size)
-		if ok && (err != nil || s.off < 0 || s.n <= 0 || s.off+s.n > size) {
-			t.Fatalf("%q of %d: %+v %v", header, size, s, err)
+		switch {
+		case !ok: // no range is served
+		case err != nil:
+			t.Fatalf("%q of %d bytes: got %v, want no error", header, size, err)
+		case s.off < 0:
+			t.Fatalf("%q of %d bytes: s.off = %v, want at least 0", header, size, s.off)
+		case s.n <= 0:
+			t.Fatalf("%q of %d bytes: got a range of %d bytes, want at least one", header, size, s.n)
+		case s.off+s.n > size:
+			t.Fatalf("%q of %d bytes: the range %+v ends beyond the object", header, size, s)
 		}
 	})
 }
@@ -81,7 +95,7 @@ func FuzzListing(f *testing.F) {
 			t.Fatalf("%q: limit %d", raw, l.Limit)
 		}
 		if after, err := decodeToken(q.Get("continuation-token")); err == nil && encodeToken(after) == "" {
-			t.Fatal("a token is lost")
+			t.Fatalf("encodeToken(%q) is empty, want a token", after)
 		}
 		if name := q.Get("prefix"); name != "" {
 			if back, err := url.PathUnescape(request.URLName(name)); back != name || err != nil {

@@ -140,7 +140,7 @@ func partView(r *request.Request, o *client.Object, all view) (view, error) {
 	}
 	p := &found.Parts[0]
 	v := view{span: span{found.Offset, p.Size}, status: http.StatusPartialContent, part: p}
-	if p.Size == 0 { // as above
+	if p.Size == 0 { // a Content-Range cannot describe zero bytes
 		v.status = http.StatusOK
 	}
 	return v, nil

@@ -139,8 +139,13 @@ func TestPlain(t *testing.T) {
 			if err != nil {
 				return
 			}
-			if string(got) != hello || digests.Size != 5 || digests.MD5 != "5d41402abc4b2a76b9719d911017c592" {
-				t.Errorf("got %q, %+v", got, digests)
+			switch {
+			case string(got) != hello:
+				t.Errorf("content = %v, want %v", string(got), hello)
+			case digests.Size != 5:
+				t.Errorf("digests.Size = %v, want 5", digests.Size)
+			case digests.MD5 != "5d41402abc4b2a76b9719d911017c592":
+				t.Errorf("digests.MD5 = %q, want %q", digests.MD5, "5d41402abc4b2a76b9719d911017c592")
 			}
 		})
 	}
@@ -312,11 +317,16 @@ func TestLarge(t *testing.T) {
 				t.Fatal(err)
 			}
 			s, err := b.Digests()
-			if err != nil || s.MD5 != hex.EncodeToString(md[:]) || s.Size != int64(len(data)) {
-				t.Errorf("%+v, %v", s, err)
+			switch {
+			case err != nil:
+				t.Errorf("got %v, want no error", err)
+			case s.MD5 != hex.EncodeToString(md[:]):
+				t.Errorf("s.MD5 = %v, want %v", s.MD5, hex.EncodeToString(md[:]))
+			case s.Size != int64(len(data)):
+				t.Errorf("s.Size = %v, want %v", s.Size, int64(len(data)))
 			}
 			if !bytes.Equal(whole.Sum(nil), sum[:]) {
-				t.Error("other bytes came out")
+				t.Errorf("the bytes read have the hash %x, want %x", whole.Sum(nil), sum)
 			}
 		})
 	}
@@ -375,7 +385,7 @@ func TestSealedTooSoon(t *testing.T) {
 	b.Close()
 	b.Close()
 	if _, err := b.Read(make([]byte, 1)); err == nil {
-		t.Error("Read after Close")
+		t.Error("Read succeeds after Close, want an error")
 	}
 }
 
@@ -391,7 +401,7 @@ func TestCloseEarly(t *testing.T) {
 		}
 		b.Close()
 		if _, err := b.Digests(); err == nil {
-			t.Fatal("digests after Close")
+			t.Fatal("Digests succeeds after Close, want an error")
 		}
 	}
 }
@@ -431,14 +441,29 @@ func TestHeaders(t *testing.T) {
 			t.Errorf("HasDigest without %s", h)
 		}
 	}
-	if payload.HasDigest(http.Header{}) || !payload.HasDigest(http.Header{trailer: {"x-amz-checksum-sha1"}}) {
-		t.Error("HasDigest")
+	if payload.HasDigest(http.Header{}) {
+		t.Error("HasDigest = true without headers, want false")
 	}
-	if payload.Algorithm("crc64nvme") != "CRC64NVME" || payload.Algorithm("MD4") != "" || payload.Header("sha1") != "X-Amz-Checksum-Sha1" || payload.Header("x") != "" {
-		t.Error("names of algorithms")
+	if !payload.HasDigest(http.Header{trailer: {"x-amz-checksum-sha1"}}) {
+		t.Error("HasDigest = false with a checksum in the trailer, want true")
 	}
-	if !payload.Valid("CRC32", helloCRC32) || payload.Valid("CRC32C", "AA==") || payload.Valid("x", helloCRC32) {
-		t.Error("Valid")
+	switch {
+	case payload.Algorithm("crc64nvme") != "CRC64NVME":
+		t.Errorf("payload.Algorithm(crc64nvme) = %q, want %q", payload.Algorithm("crc64nvme"), "CRC64NVME")
+	case payload.Algorithm("MD4") != "":
+		t.Errorf("payload.Algorithm(MD4) = %q, want %q", payload.Algorithm("MD4"), "")
+	case payload.Header("sha1") != "X-Amz-Checksum-Sha1":
+		t.Errorf("payload.Header(sha1) = %q, want %q", payload.Header("sha1"), "X-Amz-Checksum-Sha1")
+	case payload.Header("x") != "":
+		t.Errorf("payload.Header(x) = %q, want %q", payload.Header("x"), "")
+	}
+	switch {
+	case !payload.Valid("CRC32", helloCRC32):
+		t.Error("payload.Valid(CRC32, helloCRC32) = false, want true")
+	case payload.Valid("CRC32C", "AA=="):
+		t.Error("payload.Valid(CRC32C, AA==) = true, want false")
+	case payload.Valid("x", helloCRC32):
+		t.Error("payload.Valid(x, helloCRC32) = true, want false")
 	}
 }
 
@@ -502,8 +527,13 @@ func TestSmallReadsAreHashedTogether(t *testing.T) {
 	defer b.Close()
 	holds := 0
 	n, err := b.ReadShared(make([]byte, 1<<20), func() func() { holds++; return func() {} })
-	if n != len(data) || err != io.EOF || holds != 1 {
-		t.Errorf("%d bytes in %d pieces: %v", n, holds, err)
+	switch {
+	case n != len(data):
+		t.Errorf("bytes read = %v, want %v", n, len(data))
+	case err != io.EOF:
+		t.Errorf("err = %v, want %v", err, io.EOF)
+	case holds != 1:
+		t.Errorf("holds = %v, want 1", holds)
 	}
 	sum := md5.Sum(data)
 	if digests, err := b.Digests(); err != nil || digests.MD5 != hex.EncodeToString(sum[:]) {

@@ -60,7 +60,12 @@ func TestUnequalPartsAreSentAgainInEqualOnes(t *testing.T) {
 	s.change.Written, s.object.Size = true, 2*minPart+1
 	s.object.Parts = client.NewPartList(client.Part{Number: 1, Size: minPart}, client.Part{Number: 2, Size: minPart + 1})
 	_, err := s.connectThrough(t, s, s).send(t.Context(), s.change)
-	if err != nil || s.sizes["1"]+s.sizes["2"] != s.object.Size || !slices.Equal(s.writes, []string{"complete"}) {
-		t.Errorf("the target has the parts %v, after %v: %v", s.sizes, s.writes, err)
+	switch {
+	case err != nil:
+		t.Errorf("got %v, want no error", err)
+	case s.sizes["1"]+s.sizes["2"] != s.object.Size:
+		t.Errorf("got the parts %v, want two with %d bytes in all", s.sizes, s.object.Size)
+	case !slices.Equal(s.writes, []string{"complete"}):
+		t.Errorf("got the writes %q, want only \"complete\"", s.writes)
 	}
 }

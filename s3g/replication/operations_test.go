@@ -64,8 +64,13 @@ func TestRulesOfAWS(t *testing.T) {
 	from.put("a/existing", "x", public)
 	other := rule
 	other.ID, other.Destination = aws.String("other"), &types.Destination{Bucket: rule.Destination.Bucket, Account: aws.String("1")}
-	if twice, account, good := put(rule, rule), put(rule, other), put(rule); twice != "InvalidRequest" || account != "NotImplemented" || good != "<nil>" {
-		t.Fatalf("an id twice: %s; another account: %s; a good rule: %s", twice, account, good)
+	switch twice, account, good := put(rule, rule), put(rule, other), put(rule); {
+	case twice != "InvalidRequest":
+		t.Fatalf("an id twice: got %s, want InvalidRequest", twice)
+	case account != "NotImplemented":
+		t.Fatalf("another account: got %s, want NotImplemented", account)
+	case good != "<nil>":
+		t.Fatalf("a good rule: got %s, want no error", good)
 	}
 	got := must(sdk.GetBucketReplication(ctx, &s3.GetBucketReplicationInput{Bucket: aws.String(bucket)}))(t).ReplicationConfiguration
 	if *got.Role != "arn:aws:iam::1:role/any" || *got.Rules[0].Filter.And.Prefix != "a/" {

@@ -88,7 +88,12 @@ func TestFailureOfMergedChangesReachesOMForEach(t *testing.T) {
 	b.refusal = nil
 	work()
 	sent := func(row client.Unsent) bool { return row.Error == "" }
-	if len(b.writes) != 1 || len(b.finished) != 3 || slices.ContainsFunc(b.finished, sent) {
-		t.Errorf("%+v after %q", b.finished, b.writes)
+	switch {
+	case len(b.writes) != 1:
+		t.Errorf("len(b.writes) = %v, want 1", len(b.writes))
+	case len(b.finished) != 3:
+		t.Errorf("len(b.finished) = %v, want 3", len(b.finished))
+	case slices.ContainsFunc(b.finished, sent):
+		t.Errorf("got the results %+v, want an error in each", b.finished)
 	}
 }

@@ -68,7 +68,7 @@ func TestBothSitesEndEqual(t *testing.T) {
 	}
 }
 
-// TestVersionsFromBeforeVersioning: the null version keeps its name and its place.
+// TestVersionsFromBeforeVersioning: the null version keeps its name and its position.
 func TestVersionsFromBeforeVersioning(t *testing.T) {
 	t.Parallel()
 	for name, target := range map[string]func(testing.TB) *site{"Mini Ozone": openOzone, "MinIO": realMinIO} {
@@ -238,8 +238,13 @@ func TestKeysThatMinIORefuses(t *testing.T) {
 		ids[key] = from.put(key, key)
 	}
 	from.settle(3)
-	if from.status("p//q") != "FAILED" || from.status("works") != "COMPLETED" || len(to.versions("")) != 1 {
-		t.Errorf("%s; the target has %v", replication.Summary(from.target()), to.contents(true))
+	switch {
+	case from.status("p//q") != "FAILED":
+		t.Errorf("from.status(p//q) = %q, want %q", from.status("p//q"), "FAILED")
+	case from.status("works") != "COMPLETED":
+		t.Errorf("from.status(works) = %q, want %q", from.status("works"), "COMPLETED")
+	case len(to.versions("")) != 1:
+		t.Errorf("len(to.versions()) = %v, want 1", len(to.versions("")))
 	}
 	from.remove("p//q", ids["p//q"])
 	from.remove("/works", ids["/works"])
@@ -375,9 +380,15 @@ func TestTargetWithObjectsOfItsOwn(t *testing.T) {
 		stat := func(key string) minio.ObjectInfo {
 			return must(to.s3.StatObject(t.Context(), bucket, key, minio.StatObjectOptions{}))(t)
 		}
-		if stat("deleted here").Size != 3 || stat("type").ContentType != "text/new" || len(stat("more").UserMetadata) > 0 ||
-			from.target().SentBytes != 8 {
-			t.Errorf("%d bytes were sent, and the target has %q", from.target().SentBytes, to.contents(false))
+		switch {
+		case stat("deleted here").Size != 3:
+			t.Errorf("stat(deleted here).Size = %v, want 3", stat("deleted here").Size)
+		case stat("type").ContentType != "text/new":
+			t.Errorf("stat(type).ContentType = %q, want %q", stat("type").ContentType, "text/new")
+		case len(stat("more").UserMetadata) > 0:
+			t.Errorf("len(stat(more).UserMetadata) = %v, want 0", len(stat("more").UserMetadata))
+		case from.target().SentBytes != 8:
+			t.Errorf("from.target().SentBytes = %v, want 8", from.target().SentBytes)
 		}
 		check(t, replication.AddRule(t.Context(), standalone.ClientOf(from.store), target, replication.RuleOptions{KeepsDeleted: true}))
 		from.put("kept", "1")

@@ -111,8 +111,7 @@ func (v *version) checkKey(ctx context.Context) error {
 func (v *version) sendObject(ctx context.Context, change client.Unsent) (sent int64, err error) {
 	if !change.Written {
 		switch remote, err := v.remote.Head(ctx, v.Version); {
-		case s3client.Status(err) == http.StatusNotFound:
-		// The version is copied below.
+		case s3client.Status(err) == http.StatusNotFound: // the version is copied below
 		case err != nil:
 			return 0, fmt.Errorf("the target does not say what it has with this key: %w", err)
 		case v.isCopy(remote):

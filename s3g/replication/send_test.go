@@ -170,7 +170,7 @@ func (s *scene) outcome(t *testing.T) string {
 	return strings.Join(append(s.writes, "done"), " ")
 }
 
-// TestWhatChangesTheTarget: nothing is replaced or deleted in doubt, and no change that is left undone counts as done.
+// TestWhatChangesTheTarget: nothing is replaced or deleted on a guess, and no change that is left undone counts as done.
 func TestWhatChangesTheTarget(t *testing.T) {
 	for _, c := range []struct {
 		name, want string
@@ -384,11 +384,20 @@ func TestDigestAndDateOfACopy(t *testing.T) {
 }
 
 func TestMergedChangesLoseNothing(t *testing.T) {
-	for place := range 3 {
+	for position := range 3 {
 		rows := slices.Repeat([]client.Unsent{{Scanned: true}}, 3)
-		rows[place] = client.Unsent{Written: true, Removed: true, Resync: true, Date: time.Unix(1, 0)}
-		if all := merge(rows); !all.Written || !all.Removed || all.Scanned || !all.Resync || all.Date.IsZero() {
-			t.Errorf("change %d is lost in %+v", place, all)
+		rows[position] = client.Unsent{Written: true, Removed: true, Resync: true, Date: time.Unix(1, 0)}
+		switch all := merge(rows); {
+		case !all.Written:
+			t.Errorf("change %d: all.Written = false, want true", position)
+		case !all.Removed:
+			t.Errorf("change %d: all.Removed = false, want true", position)
+		case all.Scanned:
+			t.Errorf("change %d: all.Scanned = true, want false", position)
+		case !all.Resync:
+			t.Errorf("change %d: all.Resync = false, want true", position)
+		case all.Date.IsZero():
+			t.Errorf("change %d: all.Date.IsZero() = true, want false", position)
 		}
 	}
 }

@@ -87,8 +87,14 @@ func FuzzVersionID(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, id string) {
-		if CheckVersion(id) == nil && id != nullVersion && (len(id) != versionLength && len(id) != uuidLength || !HeaderText(id) || URLName(id) != id) {
-			t.Fatalf("%q", id)
+		switch {
+		case CheckVersion(id) != nil || id == nullVersion: // only accepted ids must have this form
+		case len(id) != versionLength && len(id) != uuidLength:
+			t.Fatalf("accepted %q with %d bytes, want %d or %d", id, len(id), versionLength, uuidLength)
+		case !HeaderText(id):
+			t.Fatalf("accepted %q, which is not valid in a header", id)
+		case URLName(id) != id:
+			t.Fatalf("accepted %q, which is %q in a URL", id, URLName(id))
 		}
 	})
 }
@@ -120,8 +126,13 @@ func TestSplitPath(t *testing.T) {
 			}
 			continue
 		}
-		if b != tc.bucket || k != tc.key || err != nil {
-			t.Errorf("%.40q: %q %q %v", tc.path, b, k, err)
+		switch {
+		case err != nil:
+			t.Errorf("%.40q: got %v, want no error", tc.path, err)
+		case b != tc.bucket:
+			t.Errorf("%.40q: bucket = %v, want %v", tc.path, b, tc.bucket)
+		case k != tc.key:
+			t.Errorf("%.40q: key = %v, want %v", tc.path, k, tc.key)
 		}
 	}
 }
@@ -162,13 +173,23 @@ func FuzzSplitPath(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if b == "" && k != "" || len(k) > MaxKeyBytes || !ValidText(k) {
-			t.Fatalf("%q %q", b, k)
+		switch {
+		case b == "" && k != "":
+			t.Fatalf("got the key %q without a bucket", k)
+		case len(k) > MaxKeyBytes:
+			t.Fatalf("len(k) = %v, want at most %v", len(k), MaxKeyBytes)
+		case !ValidText(k):
+			t.Fatalf("got the key %q, want valid text", k)
 		}
 		if b != "" { // the result, escaped again, gives the same result
 			b2, k2, err := SplitPath("/" + b + "/" + url.PathEscape(k))
-			if b2 != b || k2 != k || err != nil {
-				t.Fatalf("%q %q again: %q %q %v", b, k, b2, k2, err)
+			switch {
+			case err != nil:
+				t.Fatalf("escaped again: got %v, want no error", err)
+			case b2 != b:
+				t.Fatalf("escaped again: bucket = %v, want %v", b2, b)
+			case k2 != k:
+				t.Fatalf("escaped again: key = %v, want %v", k2, k)
 			}
 		}
 	})
@@ -188,8 +209,13 @@ func FuzzCopySource(f *testing.F) {
 			version = versionMark + ref.VersionID
 		}
 		again, err := CopySource(http.Header{"X-Amz-Copy-Source": {url.QueryEscape(ref.Bucket+"/"+ref.Key) + version}})
-		if err != nil || again != ref || CheckKey(ref.Key) != nil {
-			t.Fatalf("%q: %+v, again %+v %v", raw, ref, again, err)
+		switch {
+		case err != nil:
+			t.Fatalf("%q: got %v, want no error", raw, err)
+		case again != ref:
+			t.Fatalf("%q: again = %v, want %v", raw, again, ref)
+		case CheckKey(ref.Key) != nil:
+			t.Fatalf("%q: CheckKey(ref.Key) = %v, want nil", raw, CheckKey(ref.Key))
 		}
 	})
 }

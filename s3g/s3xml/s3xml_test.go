@@ -300,8 +300,19 @@ func TestDecode(t *testing.T) {
 func TestDecodeRequests(t *testing.T) {
 	var d s3xml.Delete
 	err := s3xml.Unmarshal([]byte("<Delete><Quiet>true</Quiet><Object><Key>a &amp; b</Key></Object><Object><Key>c</Key><VersionId>null</VersionId><Size>5</Size></Object></Delete>"), &d)
-	if err != nil || !d.Quiet || len(d.Objects) != 2 || *d.Objects[0].Key != "a & b" || d.Objects[0].VersionID != nil || *d.Objects[1].Size != 5 {
-		t.Errorf("delete: %+v, %v", d, err)
+	switch {
+	case err != nil:
+		t.Errorf("got %v, want no error", err)
+	case !d.Quiet:
+		t.Error("d.Quiet = false, want true")
+	case len(d.Objects) != 2:
+		t.Errorf("len(d.Objects) = %v, want 2", len(d.Objects))
+	case *d.Objects[0].Key != "a & b":
+		t.Errorf("d.Objects[0].Key = %q, want %q", *d.Objects[0].Key, "a & b")
+	case d.Objects[0].VersionID != nil:
+		t.Errorf("d.Objects[0].VersionID = %v, want nil", d.Objects[0].VersionID)
+	case *d.Objects[1].Size != 5:
+		t.Errorf("d.Objects[1].Size = %v, want 5", *d.Objects[1].Size)
 	}
 	var c s3xml.CreateBucketConfiguration
 	err = s3xml.Unmarshal([]byte("<CreateBucketConfiguration"+ns+"><LocationConstraint>eu</LocationConstraint></CreateBucketConfiguration>"), &c)
@@ -311,8 +322,13 @@ func TestDecodeRequests(t *testing.T) {
 	for _, n := range []string{"", ns, ` xmlns="http://doc.s3.amazonaws.com/2006-03-01"`} {
 		var tags s3xml.Tagging
 		err = s3xml.Unmarshal([]byte("<Tagging"+n+"><TagSet><Tag><Key>k</Key></Tag></TagSet></Tagging>"), &tags)
-		if err != nil || len(tags.TagSet) != 1 || tags.TagSet[0].Value != nil {
-			t.Errorf("tagging %q: %+v, %v", n, tags, err)
+		switch {
+		case err != nil:
+			t.Errorf("tagging %q: got %v, want no error", n, err)
+		case len(tags.TagSet) != 1:
+			t.Errorf("tagging %q: len(tags.TagSet) = %v, want 1", n, len(tags.TagSet))
+		case tags.TagSet[0].Value != nil:
+			t.Errorf("tagging %q: tags.TagSet[0].Value = %v, want nil", n, tags.TagSet[0].Value)
 		}
 	}
 }
@@ -398,8 +414,13 @@ func TestLongList(t *testing.T) {
 	for n, ok := range map[int]bool{1000: true, 1001: false} {
 		var deletion s3xml.Delete
 		err := s3xml.Unmarshal([]byte("<Delete>"+strings.Repeat("<Object><Key>a</Key></Object>", n)+"</Delete>"), &deletion)
-		if (err == nil) != ok || ok && (len(deletion.Objects) != n || *deletion.Objects[n-1].Key != "a") {
-			t.Errorf("%d objects: %d, %v", n, len(deletion.Objects), err)
+		switch {
+		case (err == nil) != ok:
+			t.Errorf("%d objects: got %v, want success: %t", n, err, ok)
+		case ok && len(deletion.Objects) != n:
+			t.Errorf("%d objects: got %d of them", n, len(deletion.Objects))
+		case ok && *deletion.Objects[n-1].Key != "a":
+			t.Errorf("%d objects: last key = %q, want \"a\"", n, *deletion.Objects[n-1].Key)
 		}
 		var tagging s3xml.TaggingRequest
 		err = s3xml.Unmarshal([]byte("<Tagging><TagSet>"+strings.Repeat("<Tag><Key>a</Key></Tag>", n)+"</TagSet></Tagging>"), &tagging)

@@ -90,8 +90,13 @@ func TestRoute(t *testing.T) {
 		{"docs/a", "", 404, "", 0},
 	} {
 		to, ok := c.Route(Request{Scheme: "http", Host: "site", Key: tc.key, Query: tc.query}, tc.failed)
-		if to.Location != tc.want || to.Status != tc.status || ok != (tc.status != 0) {
-			t.Errorf("%s after %d: %v", tc.key, tc.failed, to)
+		switch {
+		case to.Location != tc.want:
+			t.Errorf("%s after %d: to.Location = %v, want %v", tc.key, tc.failed, to.Location, tc.want)
+		case to.Status != tc.status:
+			t.Errorf("%s after %d: to.Status = %v, want %v", tc.key, tc.failed, to.Status, tc.status)
+		case ok != (tc.status != 0):
+			t.Errorf("%s after %d: redirects = %t, want %t", tc.key, tc.failed, ok, tc.status != 0)
 		}
 	}
 	for key, want := range map[string]string{"": "index.html", "a": "a", "a/": "a/index.html"} {
@@ -103,7 +108,12 @@ func TestRoute(t *testing.T) {
 
 func TestErrorPageIsEscaped(t *testing.T) {
 	page := string(Error(s3err.NoSuchKey.WithField("Key", "<script>"), "", "1", "2"))
-	if strings.Contains(page, "<script>") || !strings.Contains(page, "<li>Code: NoSuchKey</li>") || !strings.Contains(page, "404 Not Found") {
-		t.Error(page)
+	switch {
+	case strings.Contains(page, "<script>"):
+		t.Errorf("the page must not contain %q: %s", "<script>", page)
+	case !strings.Contains(page, "<li>Code: NoSuchKey</li>"):
+		t.Errorf("the page lacks %q: %s", "<li>Code: NoSuchKey</li>", page)
+	case !strings.Contains(page, "404 Not Found"):
+		t.Errorf("the page lacks %q: %s", "404 Not Found", page)
 	}
 }

@@ -17,7 +17,12 @@ func TestLogHasNoPassword(t *testing.T) {
 	_, span := e.Provider().Tracer("test").Start(t.Context(), "span", trace.WithNewRoot())
 	span.End()
 	e.Close()
-	if text := log.String(); !strings.Contains(text, "127.0.0.1:1/v1/traces") || !strings.Contains(text, "traces are lost") || strings.Contains(text, "secret") {
-		t.Error(text)
+	switch text := log.String(); {
+	case !strings.Contains(text, "127.0.0.1:1/v1/traces"):
+		t.Errorf("the log lacks %q: %s", "127.0.0.1:1/v1/traces", text)
+	case !strings.Contains(text, "traces are lost"):
+		t.Errorf("the log lacks %q: %s", "traces are lost", text)
+	case strings.Contains(text, "secret"):
+		t.Errorf("the log must not contain %q: %s", "secret", text)
 	}
 }

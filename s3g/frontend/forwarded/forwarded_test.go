@@ -59,6 +59,6 @@ func TestParse(t *testing.T) {
 		}
 	}
 	if _, err := Parse(nil, "X-Real-IP"); err == nil {
-		t.Error("an unknown family is taken")
+		t.Error("Parse accepts the unknown header family X-Real-IP, want an error")
 	}
 }

@@ -56,8 +56,15 @@ func TestRefusedByHTTP(t *testing.T) {
 				exchange(t, c, r, before)
 			}
 			resp, body := exchange(t, c, r, tc.request)
-			if resp.StatusCode != tc.status || !strings.Contains(body, "<Code>"+tc.code+"</Code>") || resp.Header.Get("X-Amz-Request-Id") == "" || !resp.Close {
-				t.Errorf("%.60q: %d %v %s", tc.request, resp.StatusCode, resp.Header, body)
+			switch {
+			case resp.StatusCode != tc.status:
+				t.Errorf("%.60q: status = %v, want %v: %.300s", tc.request, resp.StatusCode, tc.status, body)
+			case !strings.Contains(body, "<Code>"+tc.code+"</Code>"):
+				t.Errorf("%.60q: the body lacks %q: %s", tc.request, "<Code>"+tc.code+"</Code>", body)
+			case resp.Header.Get("X-Amz-Request-Id") == "":
+				t.Errorf("%.60q: X-Amz-Request-Id is empty, want a value", tc.request)
+			case !resp.Close:
+				t.Errorf("%.60q: resp.Close = false, want true", tc.request)
 			}
 			_ = c.Close()
 		}

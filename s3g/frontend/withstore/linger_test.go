@@ -132,8 +132,13 @@ func TestUnverifiedClientsHoldNothing(t *testing.T) {
 	for range 4 {
 		c := raw(t, s.HTTPAddr(), "PUT /bucket/k HTTP/1.1\r\nHost: "+s.HTTPAddr()+"\r\nContent-Length: 200000\r\n"+head.String()+"\r\n")
 		resp, body := exchange(t, c, bufio.NewReader(c), "")
-		if resp.StatusCode != 403 || !strings.Contains(body, "SignatureDoesNotMatch") || len(body) > 64<<10 {
-			t.Fatalf("%d, %d bytes: %.300s", resp.StatusCode, len(body), body)
+		switch {
+		case resp.StatusCode != 403:
+			t.Fatalf("status = %d, want 403: %.300s", resp.StatusCode, body)
+		case !strings.Contains(body, "SignatureDoesNotMatch"):
+			t.Fatalf("the body lacks SignatureDoesNotMatch: %.300s", body)
+		case len(body) > 64<<10:
+			t.Fatalf("len(body) = %v, want at most %v", len(body), 64<<10)
 		}
 		c = raw(t, s.HTTPAddr(), "POST /bucket HTTP/1.1\r\nHost: x\r\nContent-Length: 1000000\r\nExpect: 100-continue\r\nContent-Type: multipart/form-data; boundary=b\r\n\r\n")
 		waiting = append(waiting, bufio.NewReader(c))

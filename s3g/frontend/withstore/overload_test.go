@@ -84,11 +84,16 @@ func TestConnectionLimit(t *testing.T) {
 	}
 	testenv.Eventually(t, "both are in work", func() bool { return metric(t, s, "ozone_s3g_connections_idle 0") })
 	status, h, body := answerOf(t, raw(t, s.HTTPAddr(), ""))
-	if status != 503 || !strings.Contains(body, "<Code>SlowDown</Code>") || h.Get("Retry-After") == "" {
-		t.Errorf("one too many: %d %s", status, body)
+	switch {
+	case status != 503:
+		t.Errorf("one too many: status = %v, want 503: %.300s", status, body)
+	case !strings.Contains(body, "<Code>SlowDown</Code>"):
+		t.Errorf("one too many: the body lacks %q: %s", "<Code>SlowDown</Code>", body)
+	case h.Get("Retry-After") == "":
+		t.Error("one too many: Retry-After is empty, want a value")
 	}
 	_ = second.Close()
-	testenv.Eventually(t, "there is a place again", func() bool { return metric(t, s, "ozone_s3g_connections 1") })
+	testenv.Eventually(t, "a connection slot is free again", func() bool { return metric(t, s, "ozone_s3g_connections 1") })
 	idle()
 }
 

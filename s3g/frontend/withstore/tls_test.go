@@ -188,11 +188,11 @@ func TestTLSConfig(t *testing.T) {
 	}
 	cfg.CertFile, _ = certs.Write(t, t.TempDir(), 1)
 	if _, err := s3g.Open(cfg, store, zerolog.Nop()); err == nil {
-		t.Error("a certificate without key is taken")
+		t.Error("Open accepts a certificate without a key, want an error")
 	}
 	cfg.KeyFile = cfg.CertFile
 	if _, err := s3g.Open(cfg, store, zerolog.Nop()); err == nil {
-		t.Error("a certificate for a key is taken")
+		t.Error("Open accepts a certificate as the key file, want an error")
 	}
 }
 

@@ -68,8 +68,13 @@ func TestRead(t *testing.T) {
 			continue
 		}
 		body, err := io.ReadAll(f.File)
-		if err != nil || string(body) != tc.body || f.Value("Key") != tc.key {
-			t.Errorf("%s: key %.40q, body %.40q, %v", tc.name, f.Value("key"), body, err)
+		switch {
+		case err != nil:
+			t.Errorf("%s: got %v, want no error", tc.name, err)
+		case string(body) != tc.body:
+			t.Errorf("%s: body = %.40q, want %.40q", tc.name, body, tc.body)
+		case f.Value("Key") != tc.key:
+			t.Errorf("%s: f.Value(Key) = %v, want %v", tc.name, f.Value("Key"), tc.key)
 		}
 	}
 }

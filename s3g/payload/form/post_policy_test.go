@@ -70,8 +70,13 @@ func TestParsePolicy(t *testing.T) {
 
 func TestPolicySize(t *testing.T) {
 	p, err := form.ParsePolicy(encode(`{"expiration": "2026-11-23T13:00:00Z", "conditions": [["content-length-range", 2, 50], ["content-length-range", "1", "40"]]}`))
-	if err != nil || p.MinSize != 2 || p.MaxSize != 40 {
-		t.Errorf("%+v %v", p, err)
+	switch {
+	case err != nil:
+		t.Errorf("got %v, want no error", err)
+	case p.MinSize != 2:
+		t.Errorf("p.MinSize = %v, want 2", p.MinSize)
+	case p.MaxSize != 40:
+		t.Errorf("p.MaxSize = %v, want 40", p.MaxSize)
 	}
 }
 

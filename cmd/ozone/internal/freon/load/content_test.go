@@ -28,7 +28,7 @@ func TestContentIsTheSameEverywhere(t *testing.T) {
 	}
 	again, _ := io.ReadAll(NewContent(size).Reader())
 	if !bytes.Equal(again, whole) {
-		t.Error("another content differs")
+		t.Error("two contents of the same size have different bytes, want the same")
 	}
 }
 

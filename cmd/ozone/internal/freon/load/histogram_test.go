@@ -25,8 +25,13 @@ func TestHistogramModel(t *testing.T) {
 			h.Merge(&parts[i])
 		}
 		slices.Sort(durations)
-		if h.count != uint64(len(durations)) || h.min != durations[0] || h.max != durations[len(durations)-1] {
-			t.Fatalf("count %d, min %d, max %d of %v", h.count, h.min, h.max, durations)
+		switch {
+		case h.count != uint64(len(durations)):
+			t.Fatalf("h.count = %v, want %v", h.count, uint64(len(durations)))
+		case h.min != durations[0]:
+			t.Fatalf("h.min = %v, want %v", h.min, durations[0])
+		case h.max != durations[len(durations)-1]:
+			t.Fatalf("h.max = %v, want %v", h.max, durations[len(durations)-1])
 		}
 		q := rapid.Float64Range(0.001, 1).Draw(t, "q")
 		exact := durations[int(math.Ceil(q*float64(len(durations))))-1]
@@ -50,8 +55,13 @@ func TestBucketsAreContiguous(t *testing.T) {
 
 func TestHistogramMoments(t *testing.T) {
 	var h Histogram
-	if h.Mean() != 0 || h.StdDev() != 0 || h.Quantile(0.5) != 0 {
-		t.Error("an empty histogram has moments")
+	switch {
+	case h.Mean() != 0:
+		t.Errorf("empty histogram: h.Mean() = %v, want 0", h.Mean())
+	case h.StdDev() != 0:
+		t.Errorf("empty histogram: h.StdDev() = %v, want 0", h.StdDev())
+	case h.Quantile(0.5) != 0:
+		t.Errorf("empty histogram: h.Quantile(0.5) = %v, want 0", h.Quantile(0.5))
 	}
 	for _, ms := range []int{2, 4, 4, 4, 5, 5, 7, 9} {
 		h.Add(time.Duration(ms) * time.Millisecond)

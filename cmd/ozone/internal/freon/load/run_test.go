@@ -26,8 +26,19 @@ func TestRunDoesEachOnce(t *testing.T) {
 		seen[n]++
 		return 3, nil
 	})
-	if r.Err != nil || r.Successes() != 1000 || r.Failures != 0 || r.Bytes != 3000 || len(seen) != 1000 || last.Load() != 1000 {
-		t.Errorf("%d done, %d different, %d bytes, progress %d, %v", r.Successes(), len(seen), r.Bytes, last.Load(), r.Err)
+	switch {
+	case r.Err != nil:
+		t.Errorf("r.Err = %v, want nil", r.Err)
+	case r.Successes() != 1000:
+		t.Errorf("r.Successes() = %v, want 1000", r.Successes())
+	case r.Failures != 0:
+		t.Errorf("r.Failures = %v, want 0", r.Failures)
+	case r.Bytes != 3000:
+		t.Errorf("r.Bytes = %v, want 3000", r.Bytes)
+	case len(seen) != 1000:
+		t.Errorf("len(seen) = %v, want 1000", len(seen))
+	case last.Load() != 1000:
+		t.Errorf("progress = %v, want 1000", last.Load())
 	}
 }
 
@@ -44,8 +55,13 @@ func TestRunStopsAtAFailure(t *testing.T) {
 		return 0, nil
 	}
 	r := Run(t.Context(), Options{Tests: 1 << 40, Threads: 4}, "x", task)
-	if !errors.Is(r.Err, broken) || r.Failures != 1 || r.Successes() != 10 {
-		t.Errorf("%d succeeded, %d failed, %v", r.Successes(), r.Failures, r.Err)
+	switch {
+	case !errors.Is(r.Err, broken):
+		t.Errorf("got %v, want %v", r.Err, broken)
+	case r.Failures != 1:
+		t.Errorf("r.Failures = %v, want 1", r.Failures)
+	case r.Successes() != 10:
+		t.Errorf("r.Successes() = %v, want 10", r.Successes())
 	}
 }
 
@@ -57,8 +73,13 @@ func TestRunGoesOnAfterFailures(t *testing.T) {
 		}
 		return 0, nil
 	})
-	if !errors.Is(r.Err, broken) || r.Failures != 10 || r.Successes() != 90 {
-		t.Errorf("%d succeeded, %d failed, %v", r.Successes(), r.Failures, r.Err)
+	switch {
+	case !errors.Is(r.Err, broken):
+		t.Errorf("got %v, want %v", r.Err, broken)
+	case r.Failures != 10:
+		t.Errorf("r.Failures = %v, want 10", r.Failures)
+	case r.Successes() != 90:
+		t.Errorf("r.Successes() = %v, want 90", r.Successes())
 	}
 }
 
@@ -74,8 +95,13 @@ func TestRunEnds(t *testing.T) {
 	t.Run("with the time", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			r := Run(t.Context(), Options{Tests: 1, Duration: 50 * time.Millisecond, Threads: 2}, "x", wait)
-			if r.Err != nil || r.Successes() != 100 || r.Elapsed != 50*time.Millisecond {
-				t.Errorf("%d in %s, %v", r.Successes(), r.Elapsed, r.Err)
+			switch {
+			case r.Err != nil:
+				t.Errorf("r.Err = %v, want nil", r.Err)
+			case r.Successes() != 100:
+				t.Errorf("r.Successes() = %v, want 100", r.Successes())
+			case r.Elapsed != 50*time.Millisecond:
+				t.Errorf("r.Elapsed = %v, want %v", r.Elapsed, 50*time.Millisecond)
 			}
 		})
 	})
@@ -95,8 +121,13 @@ func TestRunEnds(t *testing.T) {
 
 func TestRandomPrefix(t *testing.T) {
 	a, b := RandomPrefix(), RandomPrefix()
-	if a == b || len(a) != 10 || a[0] != 'f' {
-		t.Error(a, b)
+	switch {
+	case a == b:
+		t.Errorf("got the prefix %q twice, want different ones", a)
+	case len(a) != 10:
+		t.Errorf("len(a) = %v, want 10", len(a))
+	case a[0] != 'f':
+		t.Errorf("got the prefix %q, want one that begins with f", a)
 	}
 }
 
