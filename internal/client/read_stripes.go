@@ -64,6 +64,9 @@ func (f *fetcher) readStripes(ctx context.Context, p piece) (response, error) {
 
 // ReadAt fills dst with whole units of the block from offset off on.
 func (r *StripeReader) ReadAt(ctx context.Context, dst []byte, off uint64) error {
+	if len(dst) == 0 { // an empty block has no cell that stripe.Locate could find
+		return nil
+	}
 	ch, err := r.read(ctx, blockRange{off: off, n: len(dst), scratch: dst})
 	if err != nil {
 		return err
