@@ -129,16 +129,37 @@ func TestHeartbeats(t *testing.T) {
 	cfg.Rack = "zone-a"
 	s := start(t, cfg, om, other)
 	hb := om.until(t, "anything", anyBeat)
-	if !hb.FullReport || hb.Node.Id != s.ID() || hb.Node.Address != s.RPCAddr() || hb.Node.HttpAddress != s.HTTPAddr() || hb.Node.Rack != "zone-a" || hb.ClusterId != "" {
-		t.Fatalf("first heartbeat: %v", hb)
+	switch {
+	case !hb.FullReport:
+		t.Fatalf("the first heartbeat is %v, want a full report", hb)
+	case hb.Node.Id != s.ID():
+		t.Fatalf("id: got %v, want %v", hb.Node.Id, s.ID())
+	case hb.Node.Address != s.RPCAddr():
+		t.Fatalf("RPC address: got %v, want %v", hb.Node.Address, s.RPCAddr())
+	case hb.Node.HttpAddress != s.HTTPAddr():
+		t.Fatalf("HTTP address: got %v, want %v", hb.Node.HttpAddress, s.HTTPAddr())
+	case hb.Node.Rack != "zone-a":
+		t.Fatalf("rack: got %q, want %q", hb.Node.Rack, "zone-a")
+	case hb.ClusterId != "":
+		t.Fatalf("got cluster %q, want none before the first response", hb.ClusterId)
 	}
-	if hb.Capacity == 0 || hb.Remaining == 0 || len(hb.Disks) != 2 {
-		t.Fatalf("space: %v", hb)
+	switch {
+	case hb.Capacity == 0:
+		t.Fatalf("got %v, want a capacity", hb)
+	case hb.Remaining == 0:
+		t.Fatalf("got %v, want remaining space", hb)
+	case len(hb.Disks) != 2:
+		t.Fatalf("disks: got %d, want 2", len(hb.Disks))
 	}
 	put(t, s, &commonpb.BlockID{Container: 5, Local: 1}, []byte("hello"))
 	hb = om.until(t, "the new container", func(hb *dnpb.Heartbeat) bool { return len(hb.Containers) > 0 })
-	if hb.FullReport || hb.Containers[0].Id != 5 || hb.ClusterId != "CID-1" {
-		t.Fatalf("after a write: %v", hb)
+	switch {
+	case hb.FullReport:
+		t.Fatalf("after a write: got the full report %v, want only the changes", hb)
+	case hb.Containers[0].Id != 5:
+		t.Fatalf("container: got %d, want 5", hb.Containers[0].Id)
+	case hb.ClusterId != "CID-1":
+		t.Fatalf("cluster: got %q, want %q", hb.ClusterId, "CID-1")
 	}
 	om.answering(func(hb *dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
 		return &dnpb.HeartbeatResponse{ClusterId: "CID-1", Leader: true, WantFullReport: !hb.FullReport}, nil
@@ -154,7 +175,7 @@ func TestHeartbeats(t *testing.T) {
 	}
 	hb = other.until(t, "a report to the om that was down", func(hb *dnpb.Heartbeat) bool { return hb.FullReport && len(hb.Containers) == 2 })
 	if hb.Node.Id != s.ID() {
-		t.Fatal("another node")
+		t.Fatalf("got a report of datanode %s, want %s", hb.Node.Id, s.ID())
 	}
 }
 
@@ -241,16 +262,28 @@ func TestOverTheNetwork(t *testing.T) {
 	}
 	var resp dnpb.ReadResponse
 	got, err := c.CallBulk(ctx, "dn.Read", &dnpb.ReadRequest{Block: id, Offset: 300_000, Length: 10}, nil, &resp, nil)
-	if err != nil || len(got) != 256<<10 || crc32c.Sum(got) != resp.Checksums[0] || !bytes.Equal(got, data[256<<10:512<<10]) {
-		t.Fatalf("%v, %d bytes, %v", &resp, len(got), err)
+	switch {
+	case err != nil:
+		t.Fatalf("dn.Read: %v", err)
+	case len(got) != 256<<10:
+		t.Fatalf("length: got %v, want %v", len(got), 256<<10)
+	case resp.Checksums[0] != crc32c.Sum(got):
+		t.Fatalf("checksum: got %v, want %v", resp.Checksums[0], crc32c.Sum(got))
+	case !bytes.Equal(got, data[256<<10:512<<10]):
+		t.Fatalf("the payload of %v differs from the second unit of the block", &resp)
 	}
 	_, err = c.CallBulk(ctx, "dn.Read", &dnpb.ReadRequest{Block: &commonpb.BlockID{Container: 3, Local: 1}}, nil, &resp, nil)
 	if !errors.Is(err, ozerr.BlockNotFound) {
 		t.Fatal(err)
 	}
 	var list dnpb.ListBlocksResponse
-	if err := c.Call(ctx, "dn.ListBlocks", &dnpb.ListBlocksRequest{Container: 3}, &list); err != nil || len(list.Blocks) != 1 || list.Blocks[0].Length != uint64(len(data)) {
-		t.Fatalf("%v %v", &list, err)
+	switch err := c.Call(ctx, "dn.ListBlocks", &dnpb.ListBlocksRequest{Container: 3}, &list); {
+	case err != nil:
+		t.Fatalf("dn.ListBlocks: %v", err)
+	case len(list.Blocks) != 1:
+		t.Fatalf("blocks: got %d, want 1", len(list.Blocks))
+	case list.Blocks[0].Length != uint64(len(data)):
+		t.Fatalf("length: got %v, want %v", list.Blocks[0].Length, uint64(len(data)))
 	}
 }
 
@@ -366,18 +399,18 @@ func TestSecondProcessEnds(t *testing.T) {
 			t.Errorf("it ends with %q", err)
 		}
 	case <-time.After(time.Minute):
-		t.Fatal("the datanode goes on")
+		t.Fatal("the datanode has not failed within a minute, although its id is in use twice")
 	}
 }
 
-// members is the cluster of most oms.
-type members struct {
+// majority is the cluster of most oms.
+type majority struct {
 	cluster string
 	joined  chan string
 }
 
-func (m *members) Cluster(context.Context) (string, error) { return m.cluster, nil }
-func (m *members) Join(id string)                          { m.joined <- id }
+func (m *majority) Cluster(context.Context) (string, error) { return m.cluster, nil }
+func (m *majority) Join(id string)                          { m.joined <- id }
 
 // A datanode ignores an om of another cluster, even if it is the first that a new datanode contacts.
 func TestOneOMOfAnotherCluster(t *testing.T) {
@@ -386,7 +419,7 @@ func TestOneOMOfAnotherCluster(t *testing.T) {
 		return &dnpb.HeartbeatResponse{ClusterId: "CID-2", Leader: true}, nil
 	})
 	cfg, joined := config(t), make(chan string, 1)
-	cfg.Cluster = &members{"CID-1", joined}
+	cfg.Cluster = &majority{"CID-1", joined}
 	s := start(t, cfg, foreign, own)
 	if id := <-joined; id != "CID-1" {
 		t.Errorf("it joined %s", id)
@@ -426,7 +459,7 @@ func TestOtherCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 	case <-time.After(time.Minute):
-		t.Fatal("it goes on")
+		t.Fatal("the datanode has not failed within a minute, although om is of another cluster")
 	}
 }
 
@@ -473,7 +506,7 @@ func TestDirectoriesThatAreRefused(t *testing.T) {
 			s, err = datanode.Open(cfg, nil, zerolog.Nop())
 			if err == nil {
 				_ = s.Close()
-				t.Fatal("it starts")
+				t.Fatal("Open has accepted the directories, want an error")
 			}
 			if !strings.Contains(err.Error(), "refused") || !strings.Contains(err.Error(), cfg.Dirs[1]) {
 				t.Fatalf("the error doesn't say what is wrong: %v", err)
@@ -523,8 +556,13 @@ func TestDamagedIDFilesAreRestored(t *testing.T) {
 				if err := again.Close(); err != nil {
 					t.Fatal(err)
 				}
-				if is, err := os.ReadFile(name); err != nil || !bytes.Equal(bytes.TrimSpace(is), bytes.TrimSpace(was)) || again.ID() != s.ID() {
-					t.Fatalf("%s of %s: %q, was %q, %v; datanode %s, was %s", what, name, is, was, err, again.ID(), s.ID())
+				switch is, err := os.ReadFile(name); {
+				case err != nil:
+					t.Fatalf("%s of %s: %v", what, name, err)
+				case !bytes.Equal(bytes.TrimSpace(is), bytes.TrimSpace(was)):
+					t.Fatalf("%s of %s: got %q, want %q", what, name, is, was)
+				case again.ID() != s.ID():
+					t.Fatalf("%s of %s: got datanode %s, want %s", what, name, again.ID(), s.ID())
 				}
 			}
 			for at := range was {

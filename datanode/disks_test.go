@@ -76,8 +76,13 @@ func TestHungDisk(t *testing.T) {
 	hb := om.until(t, "the failed disk and its containers", func(hb *dnpb.Heartbeat) bool {
 		return hb.FullReport && len(hb.Disks) == 2 && hb.Disks[0].Failed
 	})
-	if !strings.Contains(hb.Disks[0].Reason, "has not answered") || hb.Disks[1].Failed || hb.Remaining != hb.Disks[1].Remaining {
-		t.Fatalf("disks: %v", hb.Disks)
+	switch {
+	case !strings.Contains(hb.Disks[0].Reason, "has not answered"):
+		t.Fatalf("got %q, want it to contain %q", hb.Disks[0].Reason, "has not answered")
+	case hb.Disks[1].Failed:
+		t.Fatalf("second disk: got %v, want it to work", hb.Disks[1])
+	case hb.Remaining != hb.Disks[1].Remaining:
+		t.Fatalf("remaining bytes: got %v, want %v", hb.Remaining, hb.Disks[1].Remaining)
 	}
 	pool := dnclient.NewPool(dnclient.Options{})
 	defer pool.Close()
@@ -96,8 +101,11 @@ func TestHungDisk(t *testing.T) {
 			t.Errorf("container %d: %q %v", r.Id, got, err)
 		}
 	}
-	if lost == 0 || lost == 20 || len(hb.Containers) != 20 {
-		t.Errorf("%d containers of %d are lost", lost, len(hb.Containers))
+	switch {
+	case lost == 0 || lost == 20:
+		t.Errorf("%d of 20 containers are lost, want some but not all", lost)
+	case len(hb.Containers) != 20:
+		t.Errorf("reported containers: got %d, want 20", len(hb.Containers))
 	}
 	put(t, s, &commonpb.BlockID{Container: 50, Local: 1}, data)
 	om.until(t, "heartbeats still", anyBeat)
@@ -106,7 +114,7 @@ func TestHungDisk(t *testing.T) {
 	}
 	body := page(t, s, "/metrics")
 	if !strings.Contains(body, `ozone_datanode_disk_failed{dir="`+cfg.Dirs[0]+`"} 1`) || !strings.Contains(body, "ozone_datanode_disk_checks_total") {
-		t.Error("the metrics lack something")
+		t.Errorf("want metrics of the failed disk and of the checks, got:\n%s", body)
 	}
 	if err := s.Ready(); err != nil {
 		t.Error(err)
@@ -150,9 +158,9 @@ func TestDiskHangsAtFirstContact(t *testing.T) {
 // The datanode retries until the cluster's id is written to a disk.
 func TestFirstContactOnFullDisks(t *testing.T) {
 	cfg, om := config(t), newOM()
-	var room atomic.Bool
+	var hasSpace atomic.Bool
 	fault := vfstest.NewFault(vfs.Disk{}, func(op vfstest.Op) error {
-		if !room.Load() && strings.HasPrefix(filepath.Base(op.Name), "cluster.id") && op.Kind == vfstest.OpCreate {
+		if !hasSpace.Load() && strings.HasPrefix(filepath.Base(op.Name), "cluster.id") && op.Kind == vfstest.OpCreate {
 			return syscall.ENOSPC
 		}
 		return nil
@@ -163,7 +171,7 @@ func TestFirstContactOnFullDisks(t *testing.T) {
 			t.Fatalf("it is of %q, and no disk says so", hb.ClusterId)
 		}
 	}
-	room.Store(true)
+	hasSpace.Store(true)
 	recorded := func(dir string) bool {
 		_, err := os.Stat(filepath.Join(dir, "cluster.id"))
 		return err == nil
@@ -199,7 +207,7 @@ func TestTooManyFailedDisks(t *testing.T) {
 					t.Fatal(err)
 				}
 			case <-time.After(time.Minute):
-				t.Fatal("it goes on")
+				t.Fatal("the datanode has not failed within a minute, although too many disks have")
 			}
 		})
 	}
@@ -242,7 +250,7 @@ func TestMissingDisk(t *testing.T) {
 			t.Errorf("%d containers", len(hb.Containers))
 		}
 		if again.ID() != s.ID() {
-			t.Error("it became another node")
+			t.Errorf("got datanode %s, want %s", again.ID(), s.ID())
 		}
 		if err := again.Close(); err != nil {
 			t.Fatal(err)
@@ -276,7 +284,7 @@ func TestMissingDisk(t *testing.T) {
 		t.Errorf("a disk that was said to be new: %v", hb.Disks)
 	}
 	if _, err := os.Stat(filepath.Join(cfg.Dirs[1], "new")); !errors.Is(err, os.ErrNotExist) {
-		t.Error("it would be new again the next time")
+		t.Errorf("the file that declares the disk new: got %v, want it to be removed", err)
 	}
 }
 
@@ -324,7 +332,7 @@ func TestSwappedDisks(t *testing.T) {
 		s, err := datanode.Open(cfg, nil, zerolog.Nop())
 		if err == nil {
 			_ = s.Close()
-			t.Fatal("it starts")
+			t.Fatal("Open has accepted the directories, want an error")
 		}
 		if !strings.Contains(err.Error(), "belongs to datanode") {
 			t.Error(err)
@@ -333,7 +341,7 @@ func TestSwappedDisks(t *testing.T) {
 }
 
 // A real disk fills up with blocks, and then with another file. Writes fail with DiskFull, no
-// block is lost, and writes succeed again when there is room.
+// block is lost, and writes succeed again when there is space.
 func TestRealFullDisk(t *testing.T) {
 	disk := t.TempDir()
 	testenv.MountTmpfs(t, disk, "32m")
@@ -391,7 +399,7 @@ func TestRealFullDisk(t *testing.T) {
 	}
 	intact("without a byte left")
 	if err := s.Close(); err != nil {
-		t.Logf("close on a full disk: %v", err) // the checkpoint has no room; this loses no data
+		t.Logf("close on a full disk: %v", err) // the checkpoint has no space; this loses no data
 	}
 	if s, err = datanode.Open(cfg, nil, zerolog.Nop()); err != nil {
 		t.Fatalf("start on a full disk: %v", err)
@@ -401,7 +409,7 @@ func TestRealFullDisk(t *testing.T) {
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
 	}
-	intact("with room again")
+	intact("with space again")
 	deleted := &dnpb.Order{Id: 1, What: &dnpb.Order_DeleteBlocks{DeleteBlocks: &dnpb.DeleteBlocks{Blocks: []*commonpb.BlockID{
 		{Container: 1, Local: 1}, {Container: 1, Local: 2}, {Container: 1, Local: 3}, {Container: 1, Local: 4}}}}}
 	if err := s.Close(); err != nil {

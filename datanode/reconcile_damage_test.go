@@ -143,7 +143,7 @@ func TestTheOnlyLogIsHealedWithoutRoomForACopy(t *testing.T) {
 	flip(t, r.cfg[0], lost[:64])
 	flip(t, r.cfg[0], saved[:64])
 	r.cfg[0].Nodes = asBackup{r.pool, r.node(1)}
-	r.restartDamagedWithoutRoom()
+	r.restartDamagedOnFullDisk()
 	f := r.reconcile(0, func(o *dnpb.ReconcileContainer) { o.Sources[0].Id = ompb.BackupNode }, 1)
 	if !slices.Equal(f.GetLost(), []uint64{1}) || f.GetReadable() {
 		t.Errorf("the repair does not name the lost block: %v", f)
@@ -158,8 +158,8 @@ func TestTheOnlyLogIsHealedWithoutRoomForACopy(t *testing.T) {
 	r.check(0, map[uint64][]byte{1: lost, 2: saved})
 }
 
-// restartDamagedWithoutRoom restarts datanode 0 with a log that counts as damaged, and without room for a new log.
-func (r *rig) restartDamagedWithoutRoom() {
+// restartDamagedOnFullDisk restarts datanode 0 with a log that counts as damaged, and without space for a new log.
+func (r *rig) restartDamagedOnFullDisk() {
 	_, disk := r.restartWithFile(".bad", "suspect: damage")
 	disk.SetHook(func(op vfstest.Op) error {
 		if op.Kind == vfstest.OpCreate && strings.Contains(op.Name, ".new") {
@@ -178,7 +178,7 @@ func TestAReplicaIsHealedWithoutRoomForACopy(t *testing.T) {
 	putBig(t, r.dn[0], 1, rotten)
 	r.closeContainer(0)
 	flip(t, r.cfg[0], rotten[:64])
-	r.restartDamagedWithoutRoom()
+	r.restartDamagedOnFullDisk()
 	if f := r.reconcile(0, nil, 1); f.GetCode() != string(ozerr.DiskFull) || !f.GetReadable() {
 		t.Errorf("the repair does not say that only the new log is lacking: %v", f)
 	}

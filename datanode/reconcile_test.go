@@ -526,7 +526,7 @@ func flip(t *testing.T, cfg datanode.Config, what []byte) {
 		}
 	}
 	if n == 0 {
-		t.Fatal("the bytes are nowhere")
+		t.Fatal("no file has the bytes that the test wants to damage")
 	}
 }
 

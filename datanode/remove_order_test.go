@@ -33,7 +33,7 @@ func TestALateOrderToRemoveIsRefused(t *testing.T) {
 	r.om.nodes = []string{r.dn[0].ID(), r.dn[1].ID()}
 	r.om.mu.Unlock()
 	if f := r.order(1, remove()); f.GetCode() != string(ozerr.InvalidRequest) {
-		t.Fatalf("the log says it is a member: %v", f)
+		t.Fatalf("the log says it is in the replica set: %v", f)
 	}
 	r.check(1, want)
 	r.om.mu.Lock()
@@ -90,7 +90,7 @@ func TestReconcileKeepsTheOnlyReplica(t *testing.T) {
 	unhealthy := func(c *dnpb.ContainerReport) bool { return c.GetState() == dnpb.ContainerState_UNHEALTHY }
 	r.settled(1, "an unhealthy replica", unhealthy)
 	if f := r.reconcile(1, nil); f == nil {
-		t.Fatal("made whole from nothing")
+		t.Fatal("the repair without sources has succeeded, want a failure")
 	}
 	r.settled(1, "the replica as it was", unhealthy)
 	if st, err := os.Stat(names[0]); err != nil || st.Size() != int64(len(whole)-7<<20) {

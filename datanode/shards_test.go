@@ -47,14 +47,14 @@ func newShardRig(t *testing.T) *shardRig {
 	return r
 }
 
-func (r *shardRig) members() []int { return []int{0, 1, 2, 3, 4}[:max(r.scheme.Shards(), 1)] }
+func (r *shardRig) replicaSet() []int { return []int{0, 1, 2, 3, 4}[:max(r.scheme.Shards(), 1)] }
 
-// build orders datanode i to make its shard of a scheme from members.
+// build orders datanode i to make its shard of a scheme from datanodes.
 func (r *shardRig) build(i int, s ompb.Scheme, from ...int) *dnpb.OrderFailure {
 	return r.reconcile(i, func(o *dnpb.ReconcileContainer) {
 		o.Shard = uint32(s.Shard(i))
-		for _, member := range from {
-			o.SourceShards = append(o.SourceShards, uint32(r.scheme.Shard(member)))
+		for _, source := range from {
+			o.SourceShards = append(o.SourceShards, uint32(r.scheme.Shard(source)))
 		}
 	}, from...)
 }
@@ -69,7 +69,7 @@ func (r *shardRig) convert(to ompb.Scheme) {
 	r.t.Helper()
 	var nodes []string
 	for i := range max(to.Shards(), 1) {
-		if f := r.build(i, to, r.members()...); f != nil {
+		if f := r.build(i, to, r.replicaSet()...); f != nil {
 			r.t.Fatal(f)
 		}
 		nodes = append(nodes, r.dn[i].ID())
@@ -77,7 +77,7 @@ func (r *shardRig) convert(to ompb.Scheme) {
 	r.om.mu.Lock()
 	r.om.encoding, r.om.nodes = to.Encoding(), nodes
 	r.om.mu.Unlock()
-	for _, i := range r.members() {
+	for _, i := range r.replicaSet() {
 		if f := r.remove(i, r.scheme); f != nil {
 			r.t.Fatal(f)
 		}
@@ -85,7 +85,7 @@ func (r *shardRig) convert(to ompb.Scheme) {
 	r.scheme = to
 }
 
-// mustRead reads all blocks from some members.
+// mustRead reads all blocks from some datanodes.
 func (r *shardRig) mustRead(from ...int) {
 	r.t.Helper()
 	c := client.New(r.om, r.pool, client.DefaultConfig())
@@ -127,15 +127,15 @@ func TestConversionsKeepEveryBlock(t *testing.T) {
 	for _, s := range []ompb.Scheme{{Data: 2, Parity: 2}, {Data: 3, Parity: 2}, {}, {Data: 1, Parity: 3}, {Data: 2, Parity: 2}} {
 		r.convert(s)
 		if s.Data > 0 {
-			r.mustRead(r.members()[s.Parity:]...)
+			r.mustRead(r.replicaSet()[s.Parity:]...)
 		}
 	}
 	if r.remove(1, r.scheme) == nil {
-		t.Error("a member has removed its shard")
+		t.Error("a datanode of the replica set has removed its shard")
 	}
 	r.until("the same digest from all shards, and nothing else", func() bool {
 		first := r.om.shards[r.dn[0].ID()][uint32(r.scheme.Shard(0))]
-		return !slices.ContainsFunc(r.members(), func(i int) bool {
+		return !slices.ContainsFunc(r.replicaSet(), func(i int) bool {
 			own := r.om.shards[r.dn[i].ID()]
 			return len(own) != 1 || own[uint32(r.scheme.Shard(i))].GetContent() != first.GetContent() || first.GetBlocks() != 5
 		})
@@ -167,13 +167,13 @@ func TestAConversionWaitsForAllSources(t *testing.T) {
 	r.convert(ompb.Scheme{Data: 2, Parity: 2})
 	r.stop(3)
 	wider := ompb.Scheme{Data: 3, Parity: 2}
-	if r.build(4, wider, r.members()...) == nil {
+	if r.build(4, wider, r.replicaSet()...) == nil {
 		t.Error("a source was skipped before the fence")
 	}
 	r.om.mu.Lock()
 	r.om.fenced = true
 	r.om.mu.Unlock()
-	if f := r.build(4, wider, r.members()...); f != nil {
+	if f := r.build(4, wider, r.replicaSet()...); f != nil {
 		t.Error(f)
 	}
 }
@@ -198,13 +198,13 @@ func TestDamagedPiecesAreReplaced(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r.mustRead(r.members()...)
+	r.mustRead(r.replicaSet()...)
 	for i := range 3 {
-		others := slices.Delete(r.members(), i, i+1)
+		others := slices.Delete(r.replicaSet(), i, i+1)
 		f := r.reconcile(i, func(o *dnpb.ReconcileContainer) {
 			o.Shard, o.Verify = uint32(r.scheme.Shard(i)), true
-			for _, member := range others {
-				o.SourceShards = append(o.SourceShards, uint32(r.scheme.Shard(member)))
+			for _, source := range others {
+				o.SourceShards = append(o.SourceShards, uint32(r.scheme.Shard(source)))
 			}
 		}, others...)
 		if f != nil {

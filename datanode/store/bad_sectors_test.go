@@ -82,8 +82,13 @@ func TestUnreadableCheckpointIsReplaced(t *testing.T) {
 	holds(t, s, block(1, 3), bytesFor(3, 300_000))
 	for _, want := range []bool{true, false} {
 		damage, mended, err := s.Inspect(ctx, store.LogID{Container: 1}, true)
-		if damage != "" || err != nil || strings.Contains(mended, "index") != want {
-			t.Errorf("damage %q, mended %q, %v", damage, mended, err)
+		switch {
+		case err != nil:
+			t.Errorf("Inspect: %v", err)
+		case damage != "":
+			t.Errorf("got damage %q, want none", damage)
+		case strings.Contains(mended, "index") != want:
+			t.Errorf("mended %q, want the index to be mended: %t", mended, want)
 		}
 	}
 }

@@ -208,7 +208,12 @@ func TestClosingUnderLoad(t *testing.T) {
 		}
 		return true
 	})
-	if r, _, _ := s.Reports(0); len(r) != 1 || r[0].State != dnpb.ContainerState_CLOSED || r[0].Blocks != n {
-		t.Fatalf("%d blocks stored, reports %v", n, r)
+	switch r, _, _ := s.Reports(0); {
+	case len(r) != 1:
+		t.Fatalf("reports: got %d, want 1", len(r))
+	case r[0].State != dnpb.ContainerState_CLOSED:
+		t.Fatalf("state: got %v, want %v", r[0].State, dnpb.ContainerState_CLOSED)
+	case r[0].Blocks != n:
+		t.Fatalf("blocks: got %v, want %v", r[0].Blocks, n)
 	}
 }

@@ -181,7 +181,7 @@ func TestEveryDiskOperationFails(t *testing.T) {
 	}
 }
 
-// TestDamage flips a bit or truncates a file at a random place, after a stop or a kill. Reads
+// TestDamage flips a bit or truncates a file at a random offset, after a stop or a kill. Reads
 // never return wrong bytes, no deleted block comes back, and damage to the data that the
 // datanode itself relies on is reported.
 func TestDamage(t *testing.T) {

@@ -90,7 +90,7 @@ func TestHungDisk(t *testing.T) {
 					must(t, s.Delete(ctx, []*commonpb.BlockID{block(c, local)}))
 				}
 				if reports, _, _ := s.Reports(0); len(reports) < 20 || len(s.Disks()) != 2 {
-					t.Fatal("the reports lack something")
+					t.Fatalf("got %d containers on %d disks, want at least 20 on 2", len(reports), len(s.Disks()))
 				}
 			}
 			work(2)
@@ -101,8 +101,13 @@ func TestHungDisk(t *testing.T) {
 				return s.Disks()[0].Failed
 			})
 			work(3)
-			if d := s.Disks(); !strings.Contains(d[0].Reason, "has not answered") || d[0].Remaining != 0 || d[1].Failed {
-				t.Fatalf("disks: %v", d)
+			switch d := s.Disks(); {
+			case !strings.Contains(d[0].Reason, "has not answered"):
+				t.Fatalf("got %q, want it to contain %q", d[0].Reason, "has not answered")
+			case d[0].Remaining != 0:
+				t.Fatalf("remaining bytes of the hanging disk: got %d, want 0", d[0].Remaining)
+			case d[1].Failed:
+				t.Fatalf("second disk: got %v, want it to work", d[1])
 			}
 			if _, _, err := read(ctx, s, &dnpb.ReadRequest{Block: block(hung, 1), Length: 100}); !errors.Is(err, ozerr.DiskFailed) {
 				t.Errorf("read of a disk that hangs: %v", err)
@@ -226,13 +231,13 @@ func TestDiskTrials(t *testing.T) {
 			s, bad, on := twoDisks(t, nil)
 			bad.SetHook(failing(kind, syscall.EIO))
 			if !s.CheckDisks(ctx) {
-				t.Fatal("it wants no second trial")
+				t.Fatal("CheckDisks asks for no second check after a failed one")
 			}
 			if s.Disks()[0].Failed {
-				t.Fatal("given up after one trial")
+				t.Fatal("the disk is isolated after a single failed check")
 			}
 			if s.CheckDisks(ctx) {
-				t.Fatal("it wants a third trial")
+				t.Fatal("CheckDisks asks for a third check after two failed ones")
 			}
 			if d := s.Disks()[0]; !d.Failed || !strings.Contains(d.Reason, "2 of its last 2 checks failed") {
 				t.Fatalf("after two: %v", d)
@@ -252,7 +257,7 @@ func TestDiskTrials(t *testing.T) {
 			s.CheckDisks(ctx)
 		}
 		if s.Disks()[0].Failed {
-			t.Fatal("given up")
+			t.Fatalf("got %v, want the disk to stay in use", s.Disks()[0])
 		}
 	})
 	t.Run("other bytes", func(t *testing.T) {
@@ -295,8 +300,13 @@ func TestDiskWithoutItsMark(t *testing.T) {
 	must(t, mem.Remove("/d1/mark"))
 	s.CheckDisks(ctx)
 	s.CheckDisks(ctx)
-	if d := s.Disks(); !d[0].Failed || !strings.Contains(d[0].Reason, "mounted") || d[1].Failed {
-		t.Fatalf("disks: %v", d)
+	switch d := s.Disks(); {
+	case !d[0].Failed:
+		t.Fatalf("first disk: got %v, want it to have failed", d[0])
+	case !strings.Contains(d[0].Reason, "mounted"):
+		t.Fatalf("got %q, want it to contain %q", d[0].Reason, "mounted")
+	case d[1].Failed:
+		t.Fatalf("second disk: got %v, want it to work", d[1])
 	}
 }
 
@@ -313,7 +323,7 @@ func TestReadErrorAsksForATrial(t *testing.T) {
 		t.Fatal("no check was requested")
 	}
 	if s.Disks()[0].Failed {
-		t.Fatal("given up for one read")
+		t.Fatal("the disk is isolated after a single failed read")
 	}
 }
 
@@ -325,8 +335,13 @@ func TestDiskLeftOut(t *testing.T) {
 	must(t, err)
 	defer func() { must(t, s.Close(ctx)) }()
 	s.CheckDisks(ctx)
-	if d := s.Disks(); !d[0].Failed || !strings.Contains(d[0].Reason, "not mounted") || out.Count() > 0 {
-		t.Fatalf("disks %v, %d operations", d, out.Count())
+	switch d := s.Disks(); {
+	case !d[0].Failed:
+		t.Fatalf("first disk: got %v, want it to have failed", d[0])
+	case !strings.Contains(d[0].Reason, "not mounted"):
+		t.Fatalf("got %q, want it to contain %q", d[0].Reason, "not mounted")
+	case out.Count() > 0:
+		t.Fatalf("got %d operations on the excluded disk, want none", out.Count())
 	}
 }
 
@@ -345,8 +360,11 @@ func TestUsedSpace(t *testing.T) {
 	defer s.Close(ctx)
 	data := bytesFor(1, 1<<20)
 	must(t, s.Write(ctx, commitReq(block(1, 1), 0, data, data), data))
-	if d := s.Disks()[0]; d.Used < 1<<20 || d.Used > 2<<20 || d.Capacity != 1<<30 {
-		t.Errorf("1 MiB is stored, and reported as %d used of %d", d.Used, d.Capacity)
+	switch d := s.Disks()[0]; {
+	case d.Used < 1<<20 || d.Used > 2<<20:
+		t.Errorf("got %d used bytes, want 1 to 2 MiB", d.Used)
+	case d.Capacity != 1<<30:
+		t.Errorf("capacity: got %v, want %v", d.Capacity, 1<<30)
 	}
 }
 
@@ -394,7 +412,7 @@ func TestALateAnswerAboutFreeSpaceIsNoFailure(t *testing.T) {
 		must(t, s.Write(ctx, commitReq(block(1, 2), 0, small, small), small))
 		must(t, s.Write(ctx, commitReq(block(2, 1), 0, small, small), small))
 		if report := s.Disks()[0]; report.Remaining == 0 {
-			t.Errorf("want a disk with room, got %v", report)
+			t.Errorf("want a disk with space, got %v", report)
 		}
 		must(t, s.Close(ctx))
 	})

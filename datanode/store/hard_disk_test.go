@@ -205,8 +205,13 @@ func TestHardDiskIsRebuilt(t *testing.T) {
 		reading.Wait()
 		t.Logf("of the disk's rate, a rebuild has %d %%; beside a client %d %%, which keeps %d %% of its %d MB/s",
 			alone, beside, kept, usual)
-		if alone < 70 || beside < 24 || kept < 45 { // in a single second, one run more or less is 4 %
-			t.Error("want at least 70, 24 and 45 %")
+		switch { // in a single second, one run more or less is 4 %
+		case alone < 70:
+			t.Errorf("a rebuild alone has %d %%, want at least 70", alone)
+		case beside < 24:
+			t.Errorf("a rebuild beside a client has %d %%, want at least 24", beside)
+		case kept < 45:
+			t.Errorf("the client keeps %d %%, want at least 45", kept)
 		}
 	})
 }

@@ -26,17 +26,17 @@ func TestReadIntoMemory(t *testing.T) {
 		if err := s.Write(ctx, commitReq(id, 0, data, data), data); err != nil {
 			t.Fatal(err)
 		}
-		for _, room := range []int{0, size - 1, size, size + 1} {
-			mem := make([]byte, room)
+		for _, memSize := range []int{0, size - 1, size, size + 1} {
+			mem := make([]byte, memSize)
 			r, err := s.Read(ctx, &dnpb.ReadRequest{Block: id, Length: uint64(size)}, mem)
 			if err != nil {
 				t.Fatal(err)
 			}
 			if !bytes.Equal(r.Payload, data) {
-				t.Fatalf("block of %d bytes, memory of %d: wrong payload", size, room)
+				t.Fatalf("block of %d bytes, memory of %d: wrong payload", size, memSize)
 			}
-			if room < size && !bytes.Equal(mem, make([]byte, room)) {
-				t.Errorf("memory of %d bytes was used for %d", room, size)
+			if memSize < size && !bytes.Equal(mem, make([]byte, memSize)) {
+				t.Errorf("memory of %d bytes was used for %d", memSize, size)
 			}
 			r.Release()
 		}

@@ -61,7 +61,7 @@ func TestContentDigest(t *testing.T) {
 	keep(t, b, block(1, 3), two)
 	keep(t, b, block(1, 1), one)
 	if reportOf(a, 1).Content == reportOf(b, 1).Content {
-		t.Fatal("another block, the same digest")
+		t.Fatal("containers with different blocks have the same digest")
 	}
 	must(t, b.Delete(ctx, []*commonpb.BlockID{block(1, 3)}))
 	const want uint64 = 0xd0342fd4b0daf9a5
@@ -78,7 +78,7 @@ func TestRepairBuilds(t *testing.T) {
 	small, large := bytesFor(1, 100), bytesFor(2, 3*unit+9)
 	r := begin(t, s, 1)
 	if !r.WritesNewLog() {
-		t.Fatal("in place, where nothing is")
+		t.Fatal("the repair of a missing replica writes no new log")
 	}
 	if _, err := s.Repair(ctx, store.LogID{Container: 1}, unbounded); !errors.Is(err, ozerr.Unavailable) {
 		t.Fatalf("a second repair: %v", err)
@@ -174,7 +174,7 @@ func rot(t testing.TB, m *vfstest.Mem, what []byte) {
 		}
 	}
 	if n == 0 {
-		t.Fatal("these bytes are nowhere")
+		t.Fatal("no file has the bytes that the test wants to damage")
 	}
 }
 
@@ -212,8 +212,13 @@ func TestRepairReplaces(t *testing.T) {
 			holds(t, s, block(1, 2), large)
 			holds(t, s, block(1, 3), other)
 			got := reportOf(s, 1)
-			if got.State != before.State || got.Content != before.Content || got.UsedBytes != before.UsedBytes {
-				t.Fatalf("%v, before %v", got, before)
+			switch {
+			case got.State != before.State:
+				t.Fatalf("state: got %v, want %v", got.State, before.State)
+			case got.Content != before.Content:
+				t.Fatalf("digest: got %v, want %v", got.Content, before.Content)
+			case got.UsedBytes != before.UsedBytes:
+				t.Fatalf("used bytes: got %v, want %v", got.UsedBytes, before.UsedBytes)
 			}
 		}
 		check(s)
@@ -247,8 +252,13 @@ func TestQuarantine(t *testing.T) {
 	must(t, r.Finish(ctx))
 	aside := func(blocks, aside uint64) {
 		t.Helper()
-		if got := reportOf(s, 1); got.Blocks != blocks || got.Quarantined != aside || (blocks == 3) != (got.Content == digest) {
-			t.Fatalf("%v", got)
+		switch got := reportOf(s, 1); {
+		case got.Blocks != blocks:
+			t.Fatalf("live blocks: got %v, want %v", got.Blocks, blocks)
+		case got.Quarantined != aside:
+			t.Fatalf("blocks in quarantine: got %v, want %v", got.Quarantined, aside)
+		case (blocks == 3) != (got.Content == digest):
+			t.Fatalf("digest of %d blocks: got %x, want %x exactly with 3 blocks", blocks, got.Content, digest)
 		}
 		list, err := s.List(ctx, &dnpb.ListBlocksRequest{Container: 1})
 		if err != nil || len(list.Blocks) != int(blocks) {
@@ -280,8 +290,13 @@ func TestQuarantine(t *testing.T) {
 	must(t, r.Finish(ctx))
 	must(t, s.Delete(ctx, []*commonpb.BlockID{block(1, 1), block(1, 2), block(1, 3)}))
 	must(t, s.Maintain(ctx, now))
-	if got := reportOf(s, 1); got == nil || got.Blocks != 0 || got.Quarantined != 1 {
-		t.Fatalf("with nothing but a block in quarantine: %v", got)
+	switch got := reportOf(s, 1); {
+	case got == nil:
+		t.Fatal("the container was removed, although it has a block in quarantine")
+	case got.Blocks != 0:
+		t.Fatalf("live blocks: got %d, want 0", got.Blocks)
+	case got.Quarantined != 1:
+		t.Fatalf("blocks in quarantine: got %d, want 1", got.Quarantined)
 	}
 	holds(t, s, block(1, 4), data)
 	now = now.Add(4 * 24 * time.Hour)
@@ -355,8 +370,15 @@ func TestCompact(t *testing.T) {
 			holds(t, s, id, nil)
 		}
 		got := reportOf(s, 1)
-		if got.State != before.State || got.Content != before.Content || got.Blocks != before.Blocks || got.Quarantined != 1 {
-			t.Fatalf("%v, before %v", got, before)
+		switch {
+		case got.State != before.State:
+			t.Fatalf("state: got %v, want %v", got.State, before.State)
+		case got.Content != before.Content:
+			t.Fatalf("digest: got %v, want %v", got.Content, before.Content)
+		case got.Blocks != before.Blocks:
+			t.Fatalf("live blocks: got %v, want %v", got.Blocks, before.Blocks)
+		case got.Quarantined != 1:
+			t.Fatalf("blocks in quarantine: got %d, want 1", got.Quarantined)
 		}
 		if got.DiskBytes > before.DiskBytes-uint64(freed)/2 {
 			t.Fatalf("%v, before %v, %d freed", got, before, freed)
@@ -420,7 +442,7 @@ func TestARewriteBeginsOnlyIfItFits(t *testing.T) {
 	defer func() { must(t, s.Close(ctx)) }()
 	must(t, vfs.WriteFile(mem, "/other", bytes.Repeat([]byte{1}, int(s.Disks()[0].Remaining))))
 	if _, err := s.Repair(ctx, store.LogID{Container: 1}, nil); !errors.Is(err, ozerr.DiskFull) {
-		t.Fatalf("a rewrite without room: %v", err)
+		t.Fatalf("a rewrite without space: %v", err)
 	}
 	must(t, mem.Remove("/other"))
 	r := begin(t, s, 1)

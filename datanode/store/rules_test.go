@@ -59,7 +59,7 @@ func TestWriteRules(t *testing.T) {
 			{commitReq(b, 0, odd, odd), odd, ""}, {commitReq(b, 0, other, other), other, ozerr.BlockConflict}}, odd},
 		{"chunk for a committed block", []step{
 			{commitReq(b, 0, odd, odd), odd, ""}, {chunkReq(b, 1000, odd), odd, ozerr.BlockConflict}}, odd},
-		{"other bytes at the same place", []step{
+		{"other bytes at the same offset", []step{
 			{chunkReq(b, 0, odd), odd, ""}, {chunkReq(b, 0, other), other, ozerr.BlockConflict}}, nil},
 		{"gap", []step{{first, two[:unit], ""}, {chunkReq(b, 2*unit, odd), odd, ozerr.InvalidRequest}}, nil},
 		{"nothing before", []step{{second, two[unit:], ozerr.BlockNotFound}}, nil},
@@ -153,8 +153,15 @@ func TestReadRules(t *testing.T) {
 			if err != nil {
 				return
 			}
-			if resp.PayloadOffset != c.from || !bytes.Equal(p, data[c.from:c.to]) || resp.BlockLength != length || resp.Unit != unit {
-				t.Fatalf("%v with %d bytes", resp, len(p))
+			switch {
+			case resp.PayloadOffset != c.from:
+				t.Fatalf("offset: got %v, want %v", resp.PayloadOffset, c.from)
+			case !bytes.Equal(p, data[c.from:c.to]):
+				t.Fatalf("the %d bytes of the payload differ from bytes %d to %d", len(p), c.from, c.to)
+			case resp.BlockLength != length:
+				t.Fatalf("block length: got %v, want %v", resp.BlockLength, length)
+			case resp.Unit != unit:
+				t.Fatalf("unit: got %v, want %v", resp.Unit, unit)
 			}
 			if want := (len(p) + unit - 1) / unit; len(resp.Checksums) != want {
 				t.Errorf("%d checksums, want %d", len(resp.Checksums), want)
@@ -261,7 +268,7 @@ func TestFullDisk(t *testing.T) {
 	}
 	mem.SetCapacity(0)
 	if err := s.Write(ctx, commitReq(block(1, n), 0, data, data), data); err != nil {
-		t.Fatalf("with room again: %v", err)
+		t.Fatalf("with space again: %v", err)
 	}
 	for i := uint64(1); i <= n; i++ {
 		holds(t, s, block(1, i), data)
@@ -356,8 +363,11 @@ func TestFailedDisk(t *testing.T) {
 		}
 		holds(t, s, block(r.Id, 1), data)
 	}
-	if failed == 0 || failed == 20 || unhealthy != failed {
-		t.Fatalf("%d writes failed, %d containers are unhealthy", failed, unhealthy)
+	switch {
+	case failed == 0 || failed == 20:
+		t.Fatalf("%d of 20 writes failed, want some but not all", failed)
+	case unhealthy != failed:
+		t.Fatalf("unhealthy containers: got %v, want %v", unhealthy, failed)
 	}
 	for c := uint64(30); c < 40; c++ {
 		must(t, s.Write(ctx, commitReq(block(c, 1), 0, data, data), data))

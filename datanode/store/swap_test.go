@@ -74,8 +74,13 @@ func TestSwapAndPowerLoss(t *testing.T) {
 	for _, m := range left {
 		look(m, false)
 	}
-	if !swapping || outcome[dnpb.ContainerState_UNHEALTHY] == 0 || outcome[dnpb.ContainerState_CLOSED] == 0 {
-		t.Fatalf("the power failed too early or too late: %v", outcome)
+	switch {
+	case !swapping:
+		t.Fatal("the swap of the logs has not begun")
+	case outcome[dnpb.ContainerState_UNHEALTHY] == 0:
+		t.Fatalf("got %v, want a power loss that leaves the old, unhealthy log", outcome)
+	case outcome[dnpb.ContainerState_CLOSED] == 0:
+		t.Fatalf("got %v, want a power loss that leaves the new, closed log", outcome)
 	}
 	for seed := range uint64(testenv.Cases(40)) {
 		look(crash(seed), true)

@@ -62,8 +62,15 @@ func TestScrub(t *testing.T) {
 		})
 		err := x.Pass(ctx)
 		if err == nil {
-			if st := x.State(); st.Running || st.Finished.IsZero() || st.Bad != 3 || !x.Due(time.Hour).After(time.Now()) {
-				t.Fatalf("%+v", st)
+			switch st := x.State(); {
+			case st.Running:
+				t.Fatalf("got %+v, want the pass to have ended", st)
+			case st.Finished.IsZero():
+				t.Fatalf("got %+v, want the time of the end", st)
+			case st.Bad != 3:
+				t.Fatalf("bad blocks: got %d, want 3", st.Bad)
+			case !x.Due(time.Hour).After(time.Now()):
+				t.Fatalf("the next pass is due at %v, want a time in the future", x.Due(time.Hour))
 			}
 			break
 		}
@@ -106,8 +113,13 @@ func TestScrubInFileOrder(t *testing.T) {
 	must(t, s.CloseContainer(ctx, 1))
 	offsets = nil
 	must(t, s.Scrubber("/d1", unbounded).Pass(ctx))
-	if len(offsets) < 9 || !slices.IsSorted(offsets) || len(bad) > 0 {
-		t.Errorf("read at %v, found %v", offsets, bad)
+	switch {
+	case len(offsets) < 9:
+		t.Errorf("got %d reads, want at least 9", len(offsets))
+	case !slices.IsSorted(offsets):
+		t.Errorf("got reads at %v, want them in file order", offsets)
+	case len(bad) > 0:
+		t.Errorf("got bad blocks %v, want none", bad)
 	}
 	rot(t, mem, bytesFor(1, 3*unit)[100:190])
 	must(t, s.Scrubber("/d1", unbounded).Pass(ctx))
@@ -166,7 +178,7 @@ func TestScrubGivenUp(t *testing.T) {
 	for range 300 {
 		x := s.Scrubber("/d1", func(ctx context.Context, _ int) error { return ctx.Err() })
 		if err := x.Pass(given); err == nil {
-			t.Fatal("a pass that was given up is through")
+			t.Fatal("a canceled pass has succeeded, want an error")
 		}
 	}
 }
@@ -315,8 +327,13 @@ func TestDeletedLogs(t *testing.T) {
 				must(t, err)
 				for id := uint64(1); id <= 2; id++ {
 					_, got, err := read(ctx, s, &dnpb.ReadRequest{Block: block(id, id), Length: 3000})
-					if err != nil || !bytes.Equal(got, bytesFor(id, 3000)) || isUnhealthy(s) {
+					switch {
+					case err != nil:
 						t.Errorf("block %d after a restart: %v", id, err)
+					case !bytes.Equal(got, bytesFor(id, 3000)):
+						t.Errorf("block %d has other bytes after a restart", id)
+					case isUnhealthy(s):
+						t.Error("a container is unhealthy after a restart")
 					}
 				}
 			})
@@ -378,15 +395,20 @@ func TestLogIsMovedBack(t *testing.T) {
 	refusesWrite(t, s, block(1, 3))
 	must(t, s.Maintain(ctx, time.Now()))
 	if !isUnhealthy(s) {
-		t.Fatal("the datanode has not noticed it")
+		t.Fatal("the container is healthy, although its log was moved away")
 	}
 	must(t, os.Rename(dir+"/away", log))
 	must(t, s.Close(ctx))
 	s, err = store.Open(disks, opt)
 	must(t, err)
 	_, got, err := read(ctx, s, &dnpb.ReadRequest{Block: block(1, 2), Length: 3000})
-	if err != nil || !bytes.Equal(got, bytesFor(2, 3000)) || isUnhealthy(s) {
-		t.Errorf("after a restart: %v, unhealthy: %v", err, isUnhealthy(s))
+	switch {
+	case err != nil:
+		t.Errorf("read after a restart: %v", err)
+	case !bytes.Equal(got, bytesFor(2, 3000)):
+		t.Error("the block has other bytes after a restart")
+	case isUnhealthy(s):
+		t.Error("the container is unhealthy after a restart")
 	}
 }
 
@@ -406,8 +428,13 @@ func TestTruncatedLogIsNotExtended(t *testing.T) {
 			must(t, os.Truncate(dir+"/containers/0000000000000001.log", 5000))
 			errAppend := appendTo(s)
 			damage, _, err := s.Inspect(ctx, store.LogID{Container: 1}, false)
-			if errAppend == nil || damage == "" || err != nil {
-				t.Errorf("the append: %v; the inspection: %q, %v", errAppend, damage, err)
+			switch {
+			case errAppend == nil:
+				t.Error("the append to the truncated log has succeeded, want an error")
+			case err != nil:
+				t.Errorf("Inspect: %v", err)
+			case damage == "":
+				t.Error("Inspect finds no damage in the truncated log")
 			}
 		})
 	}
@@ -446,8 +473,13 @@ func TestInspectionReadsRecordsAndTheCheckpoint(t *testing.T) {
 			content[(c.offset+int64(len(content)))%int64(len(content))] ^= 1
 			must(t, os.WriteFile(path, content, 0o600))
 			damage, mended, err := s.Inspect(ctx, store.LogID{Container: 1}, true)
-			if (damage != "") != c.damage || (mended != "") != c.mended || err != nil {
-				t.Errorf("damage %q, mended %q, %v", damage, mended, err)
+			switch {
+			case err != nil:
+				t.Errorf("Inspect: %v", err)
+			case (damage != "") != c.damage:
+				t.Errorf("got damage %q, want some: %t", damage, c.damage)
+			case (mended != "") != c.mended:
+				t.Errorf("mended %q, want something: %t", mended, c.mended)
 			}
 		})
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
-// TestNoInodes: a disk can have free space, but no room for another file.
+// TestNoInodes: a disk can have free space, but no inode for another file.
 func TestNoInodes(t *testing.T) {
 	testenv.NeedRoot(t)
 	dir := t.TempDir()
@@ -31,7 +31,12 @@ func TestNoInodes(t *testing.T) {
 			t.Fatal("the disk takes more files than it has inodes")
 		}
 	}
-	if u, err := (Disk{}).Usage(dir); err != nil || !u.NoInodes || u.Free == 0 {
-		t.Errorf("a disk without inodes: %+v, %v", u, err)
+	switch u, err := (Disk{}).Usage(dir); {
+	case err != nil:
+		t.Errorf("Usage: %v", err)
+	case !u.NoInodes:
+		t.Errorf("got %+v, want NoInodes", u)
+	case u.Free == 0:
+		t.Errorf("got %+v, want free bytes", u)
 	}
 }

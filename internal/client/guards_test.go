@@ -96,8 +96,15 @@ func TestPiecesOfAnotherBlockAreNeverReturned(t *testing.T) {
 			}
 			unlisted := &commonpb.Block{Id: block.Id}
 			err := reader.ReadStripes(unlisted, scheme, w.holders(block.Id)).Describe(t.Context())
-			if harmless && (err != nil || unlisted.Crc32C != block.Crc32C || unlisted.BlockLength != block.BlockLength) {
-				t.Errorf("with the forged shards %04b, the block is described as %v: %v", forged, unlisted, err)
+			if harmless {
+				switch {
+				case err != nil:
+					t.Errorf("forged shards %04b: Describe: %v", forged, err)
+				case unlisted.Crc32C != block.Crc32C:
+					t.Errorf("forged shards %04b: got checksum %x, want %x", forged, unlisted.Crc32C, block.Crc32C)
+				case unlisted.BlockLength != block.BlockLength:
+					t.Errorf("forged shards %04b: got length %d, want %d", forged, unlisted.BlockLength, block.BlockLength)
+				}
 			}
 			_ = reader.Close()
 		}
@@ -140,8 +147,13 @@ func TestBlocksStayWhileTheirCommitIsUncertain(t *testing.T) {
 			_, ofKey := c.PutObject(t.Context(), key, strings.NewReader("data"), PutOptions{})
 			_, ofPart := c.PutPart(t.Context(), UploadRef{KeyRef: key, ID: "id"}, 1, strings.NewReader("data"), PutOptions{})
 			synctest.Wait()
-			if ofKey == nil || ofPart == nil || len(w.released) > 0 {
-				t.Errorf("after %s, %v are given back: %v, %v", code, w.released, ofKey, ofPart)
+			switch {
+			case ofKey == nil:
+				t.Errorf("PutObject has succeeded despite %s", code)
+			case ofPart == nil:
+				t.Errorf("PutPart has succeeded despite %s", code)
+			case len(w.released) > 0:
+				t.Errorf("after %s, the blocks %v are released, want none", code, w.released)
 			}
 		}
 	})

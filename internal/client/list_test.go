@@ -36,8 +36,13 @@ func TestListingsContinueAfterEmptyPages(t *testing.T) {
 			t.Errorf("versions: %v, %v", l, err)
 		}
 		l, err := c.ListObjects(t.Context(), S3Bucket("b"), ListOptions{EmptyAfter: 2 * time.Second})
-		if err != nil || !l.Truncated || l.Next != "aa" {
-			t.Errorf("after two seconds: %v, %v", l, err)
+		switch {
+		case err != nil:
+			t.Errorf("ListObjects: %v", err)
+		case !l.Truncated:
+			t.Errorf("after two seconds: got %v, want a truncated page", l)
+		case l.Next != "aa":
+			t.Errorf("next key: got %q, want %q", l.Next, "aa")
 		}
 	})
 }

@@ -72,8 +72,13 @@ func TestRequestWaitsForRemoteOMsWhileTheirDisksWork(t *testing.T) {
 			defer c.Close()
 			_, err = c.submitOnce(t.Context(), ompb.New(&ompb.CreateVolume{}))
 			took := time.Since(began).Round(time.Second)
-			if took != tc.want || (err == nil) != (took == 2*time.Minute) || err != nil && ozerr.CodeOf(err) != ozerr.Timeout {
+			switch {
+			case took != tc.want:
 				t.Errorf("%s: got %v after %v, want the end after %v", name, err, took, tc.want)
+			case (err == nil) != (took == 2*time.Minute):
+				t.Errorf("%s: got %v after %v, want success exactly if it takes two minutes", name, err, took)
+			case err != nil && ozerr.CodeOf(err) != ozerr.Timeout:
+				t.Errorf("%s: got %v, want a timeout", name, err)
 			}
 		})
 	}

@@ -142,7 +142,7 @@ const blocksPerKeep = 10_000
 
 // keep is KeepBlocks for all blocks of the list.
 func (l *blockList) keep(ctx context.Context) {
-	pause := max(l.kept/3, minKeepPause) // so that two requests in a row may fail
+	pause := max(l.kept/3, minKeepPause) // so that the blocks outlast a failed request
 	send := func(op *ompb.KeepBlocks) {
 		timed, cancel := context.WithTimeout(ctx, pause)
 		defer cancel()

@@ -17,7 +17,7 @@ func (o blocksOM) Submit(context.Context, *ompb.Request) (*ompb.Response, error)
 	return &ompb.Response{Result: &ompb.Response_Key{Key: &ompb.KeyResult{Key: &ompb.KeyInfo{Blocks: o}}}}, nil
 }
 
-// A read continues with a renewed token only if the object still has the same bytes of the same block in that place.
+// A read continues with a renewed token only if the object still has the same bytes of the same block at that offset.
 func TestRenewalAcceptsOnlyTheSameBlocks(t *testing.T) {
 	block := func(local uint64) *commonpb.Block {
 		return &commonpb.Block{Id: &commonpb.BlockID{Container: 1, Local: local}, Length: 100}

@@ -72,8 +72,15 @@ func TestSizesRoundTrip(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if finishedAt != int64(n) || o.Size != int64(n) || o.ETag != "e" || o.Replication != "THREE" {
-					t.Fatalf("finished at %d: %+v", finishedAt, o)
+				switch {
+				case finishedAt != int64(n):
+					t.Fatalf("size passed to Finish: got %v, want %v", finishedAt, int64(n))
+				case o.Size != int64(n):
+					t.Fatalf("size: got %v, want %v", o.Size, int64(n))
+				case o.ETag != "e":
+					t.Fatalf("ETag: got %q, want %q", o.ETag, "e")
+				case o.Replication != "THREE":
+					t.Fatalf("replication: got %q, want %q", o.Replication, "THREE")
 				}
 				mustHave(t, c, "k", data)
 				for _, part := range [][2]int64{{0, 1}, {int64(n) / 2, 3}, {int64(n) - 1, 1}, {17, 200}, {int64(n), 5}, {0, 0}} {
@@ -122,8 +129,13 @@ func TestWriteToAndReady(t *testing.T) {
 		_, _ = io.ReadFull(r, first[:])
 		var rest bytes.Buffer
 		n, err := r.WriteTo(&rest)
-		if err != nil || n != 685 || !bytes.Equal(append(first[:], rest.Bytes()...), data[10:]) {
-			t.Fatalf("%d bytes, %v", n, err)
+		switch {
+		case err != nil:
+			t.Fatalf("WriteTo: %v", err)
+		case n != 685:
+			t.Fatalf("bytes written: got %d, want 685", n)
+		case !bytes.Equal(append(first[:], rest.Bytes()...), data[10:]):
+			t.Fatal("the bytes of Read and WriteTo differ from the object")
 		}
 		_ = r.Close()
 		if _, err := r.Read(first[:]); err == nil {
@@ -204,8 +216,17 @@ func TestPutPart(t *testing.T) {
 		p, err := c.PutPart(t.Context(), ref, 7, bytes.NewReader(testBytes(300, 1)), PutOptions{
 			Finish: func(int64) (Digests, error) { return Digests{ETag: "e7"}, nil },
 		})
-		if err != nil || p.Number != 7 || p.Size != 300 || p.ETag != "e7" || w.parts["u7"] == nil {
-			t.Fatalf("%+v, %v", p, err)
+		switch {
+		case err != nil:
+			t.Fatalf("PutPart: %v", err)
+		case p.Number != 7:
+			t.Fatalf("number: got %d, want 7", p.Number)
+		case p.Size != 300:
+			t.Fatalf("size: got %d, want 300", p.Size)
+		case p.ETag != "e7":
+			t.Fatalf("ETag: got %q, want %q", p.ETag, "e7")
+		case w.parts["u7"] == nil:
+			t.Fatal("om has not received the part")
 		}
 	})
 }
@@ -637,8 +658,13 @@ func TestRequestsAreNamed(t *testing.T) {
 				continue
 			}
 			seen = append(seen, r.Sequence)
-			if r.User != "alice" || r.ClientId != c.names.client || r.AckedBelow > r.Sequence {
-				t.Errorf("got %v", r)
+			switch {
+			case r.User != "alice":
+				t.Errorf("user: got %q, want %q", r.User, "alice")
+			case r.ClientId != c.names.client:
+				t.Errorf("client id: got %v, want %v", r.ClientId, c.names.client)
+			case r.AckedBelow > r.Sequence:
+				t.Errorf("got AckedBelow %d, want at most the sequence %d", r.AckedBelow, r.Sequence)
 			}
 		}
 		if fmt.Sprint(seen) != "[1 2 3]" {

@@ -14,11 +14,11 @@ import (
 // slowBody waits before each read.
 type slowBody struct {
 	io.Reader
-	pace time.Duration
+	delay time.Duration
 }
 
 func (b slowBody) Read(p []byte) (int, error) {
-	time.Sleep(b.pace) // virtual time
+	time.Sleep(b.delay) // virtual time
 	return b.Reader.Read(p)
 }
 

@@ -46,7 +46,7 @@ func TestOnlyNewWorkInAStandingLineIsRefused(t *testing.T) {
 			moving.Go(func() {
 				grant, err := q.Admit(t.Context(), Class{}, 1)
 				if err != nil {
-					t.Errorf("in a line that moves: %v", err)
+					t.Errorf("in a queue that moves: %v", err)
 				}
 				time.Sleep(Patience - time.Second)
 				grant.Release()
@@ -104,8 +104,13 @@ func TestRandomUseStaysWithinTheCapacityAndLeaksNothing(t *testing.T) {
 			})
 		}
 		users.Wait()
-		if s := q.Stats(); s.Used != 0 || s.Waiting != 0 || len(q.classes)+len(q.turns) != 0 {
-			t.Errorf("want an empty queue, got %+v with %d lines", s, len(q.classes))
+		switch s := q.Stats(); {
+		case s.Used != 0:
+			t.Errorf("used units: got %d, want 0", s.Used)
+		case s.Waiting != 0:
+			t.Errorf("waiters: got %d, want 0", s.Waiting)
+		case len(q.classes)+len(q.turns) != 0:
+			t.Errorf("got %d classes and %d turns, want none", len(q.classes), len(q.turns))
 		}
 	})
 }

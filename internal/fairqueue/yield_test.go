@@ -66,13 +66,18 @@ func TestPausedGrantsDoNotBlockEachOther(t *testing.T) {
 			})
 		}
 		all.Wait()
-		if q.used != 0 || q.kept != 0 || len(q.classes) != 0 {
-			t.Errorf("%d units are still used and %d kept, in %d lines", q.used, q.kept, len(q.classes))
+		switch {
+		case q.used != 0:
+			t.Errorf("used units: got %d, want 0", q.used)
+		case q.kept != 0:
+			t.Errorf("kept units: got %d, want 0", q.kept)
+		case len(q.classes) != 0:
+			t.Errorf("classes: got %d, want 0", len(q.classes))
 		}
 	})
 }
 
-// Without turns, the line would move every 30 seconds.
+// Without turns, the queue would move every 30 seconds.
 func TestTurnsGetNobodyRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := New(1000)

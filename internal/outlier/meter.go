@@ -64,7 +64,7 @@ func (m *meter) advance(now time.Time) {
 func (m *meter) fade() {
 	const kept = 1 - 1.0/memory
 	m.lately *= kept
-	if m.calls > leastCalls { // a few long calls say little about a speed, so that many stay
+	if m.calls > leastCalls { // a few long calls say little about a speed, so the last leastCalls do not fade
 		m.busy *= kept
 		m.waited *= kept
 		m.calls *= kept

@@ -13,7 +13,7 @@ import (
 
 const ms = time.Millisecond
 
-// store has the members a, b and c, which serve one call at a time. Only the speed of a differs.
+// store has the nodes a, b and c, which serve one call at a time. Only the speed of a differs.
 type store struct {
 	*Watch
 	remote   string
@@ -45,7 +45,7 @@ func withStore(t *testing.T, test func(*store)) {
 	})
 }
 
-// load lets eight writers send each MiB to all members for some time, and returns the slow members.
+// load lets eight writers send each MiB to all nodes for some time, and returns the slow nodes.
 func (s *store) load(length, ofA, ofOthers time.Duration) string {
 	end := time.Now().Add(length)
 	turns := map[string]chan bool{"a": make(chan bool, 1), "b": make(chan bool, 1), "c": make(chan bool, 1)}
@@ -75,12 +75,12 @@ func TestWhoIsSlow(t *testing.T) {
 		a, others    time.Duration
 		remote, want string
 	}{
-		"a dying disk":                  {a: 2000 * ms, others: 10 * ms, want: "a"},
-		"a tenth of the link":           {a: 85 * ms, others: 9 * ms, want: "a"},
-		"all are slow":                  {a: 2000 * ms, others: 2000 * ms},
-		"half as fast, with the queue":  {a: 200 * ms, others: 100 * ms},
-		"a hard disk beside SSDs":       {a: 15 * ms, others: ms},
-		"the only member behind a link": {a: 200 * ms, others: ms, remote: "a"},
+		"a dying disk":                 {a: 2000 * ms, others: 10 * ms, want: "a"},
+		"a tenth of the link":          {a: 85 * ms, others: 9 * ms, want: "a"},
+		"all are slow":                 {a: 2000 * ms, others: 2000 * ms},
+		"half as fast, with the queue": {a: 200 * ms, others: 100 * ms},
+		"a hard disk beside SSDs":      {a: 15 * ms, others: ms},
+		"the only node behind a link":  {a: 200 * ms, others: ms, remote: "a"},
 	} {
 		withStore(t, func(s *store) {
 			s.remote = c.remote
@@ -93,7 +93,7 @@ func TestWhoIsSlow(t *testing.T) {
 	}
 }
 
-// On a full link, calls take so long that a member often completes none for a while.
+// On a full link, calls take so long that a node often completes none for a while.
 func TestLongCallsOfEqualMembersAreNotSlow(t *testing.T) {
 	withStore(t, func(s *store) {
 		var callers sync.WaitGroup
@@ -201,7 +201,7 @@ func TestQueueOfSmallReadsIsNotSlow(t *testing.T) {
 	})
 }
 
-// Many small writes keep every member busy all the time, however long each of them takes.
+// Many small writes keep every node busy all the time, however long each of them takes.
 func TestDelayOfSmallWritesCountsIfATestAgrees(t *testing.T) {
 	for testTime, want := range map[time.Duration]string{ms: "", time.Second: "a"} {
 		withStore(t, func(s *store) {

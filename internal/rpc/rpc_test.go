@@ -118,8 +118,13 @@ func TestUnary(t *testing.T) {
 	if err := c.Call(ctx, "echo", &commonpb.Node{Id: "n1", Host: "h"}, &got); err != nil {
 		t.Fatal(err)
 	}
-	if got.Id != "n1" || got.Host != "h" || got.Rack != "req-1" {
-		t.Fatalf("got %v", &got)
+	switch {
+	case got.Id != "n1":
+		t.Fatalf("id: got %q, want %q", got.Id, "n1")
+	case got.Host != "h":
+		t.Fatalf("host: got %q, want %q", got.Host, "h")
+	case got.Rack != "req-1":
+		t.Fatalf("echoed request id: got %q, want %q", got.Rack, "req-1")
 	}
 	err := c.Call(ctx, "fail", &commonpb.Node{}, &got)
 	wantCode(t, err, ozerr.NotLeader)
@@ -176,8 +181,8 @@ func TestBulkSizes(t *testing.T) {
 			if resp.BlockLength != uint64(n) {
 				t.Fatalf("%d of %d bytes arrived", resp.BlockLength, n)
 			}
-			for _, room := range []int{0, n} {
-				buf := make([]byte, room)
+			for _, bufSize := range []int{0, n} {
+				buf := make([]byte, bufSize)
 				got, err := c.CallBulk(ctx, "read", &dnpb.ReadRequest{Offset: 9, Length: uint64(n)}, nil, &resp, buf)
 				if err != nil {
 					t.Fatal(err)
@@ -185,7 +190,7 @@ func TestBulkSizes(t *testing.T) {
 				if !bytes.Equal(got, bytes.Repeat([]byte{9}, n)) {
 					t.Fatalf("wrong payload of %d bytes", len(got))
 				}
-				if n > 0 && room == n && &got[0] != &buf[0] {
+				if n > 0 && bufSize == n && &got[0] != &buf[0] {
 					t.Fatal("the caller's buffer was not used")
 				}
 			}
@@ -405,8 +410,15 @@ func TestGivingUpReadsFreesMemory(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Duration(i*20)*time.Microsecond)
 		got, err := c.CallBulk(ctx, "read", &dnpb.ReadRequest{Offset: uint64(i), Length: 1 << 20}, nil, nil, buf)
 		cancel()
-		if err == nil && (len(got) != 1<<20 || got[0] != byte(i) || got[len(got)-1] != byte(i)) {
-			t.Fatal("bytes of another call")
+		if err == nil {
+			switch {
+			case len(got) != 1<<20:
+				t.Fatalf("length: got %v, want %v", len(got), 1<<20)
+			case got[0] != byte(i):
+				t.Fatalf("first byte: got %v, want %v", got[0], byte(i))
+			case got[len(got)-1] != byte(i):
+				t.Fatalf("last byte: got %v, want %v", got[len(got)-1], byte(i))
+			}
 		}
 		clear(buf)
 	}

@@ -183,7 +183,7 @@ func TestOtherProtocol(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := c.Client(within(t, time.Minute), dial(t, ts.addr)); err == nil {
-		t.Error("it was taken")
+		t.Error("the handshake has succeeded, want an error")
 	}
 }
 
@@ -220,7 +220,7 @@ func TestImpostor(t *testing.T) {
 			})
 			c := startClient(t, l.Addr().String(), ClientOptions{Key: keyA, DialTimeout: 200 * time.Millisecond})
 			if err := c.Call(within(t, time.Minute), "echo", &commonpb.Node{}, &commonpb.Node{}); err == nil {
-				t.Error("it was believed")
+				t.Error("the call has succeeded, want the client to refuse the server")
 			}
 			_ = c.Close()
 			_ = l.Close()
@@ -360,7 +360,7 @@ func TestCutOff(t *testing.T) {
 	}
 	server := <-accepted
 	if server == nil {
-		t.Fatal("no connection")
+		t.Fatal("the server has accepted no connection")
 	}
 	defer server.Close()
 	written := make(chan error, 1)
@@ -402,8 +402,13 @@ func TestNothingInTheClear(t *testing.T) {
 			_ = c.Close()
 			mu.Lock()
 			defer mu.Unlock()
-			if wire.Len() < len(in) || bytes.Contains(wire.Bytes(), secret) != (key == nil) || bytes.Contains(wire.Bytes(), []byte("echo")) != (key == nil) {
-				t.Errorf("%d bytes on the wire, the planted ones among them: %t", wire.Len(), bytes.Contains(wire.Bytes(), secret))
+			switch {
+			case wire.Len() < len(in):
+				t.Errorf("got %d bytes on the wire, want at least %d", wire.Len(), len(in))
+			case bytes.Contains(wire.Bytes(), secret) != (key == nil):
+				t.Errorf("the secret is readable on the wire: got %t, want %t", key != nil, key == nil)
+			case bytes.Contains(wire.Bytes(), []byte("echo")) != (key == nil):
+				t.Errorf("the method is readable on the wire: got %t, want %t", key != nil, key == nil)
 			}
 		})
 	}

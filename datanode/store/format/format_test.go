@@ -191,7 +191,7 @@ func TestManifest(t *testing.T) {
 		t.Fatalf("pieces that don't add up: %v", err)
 	}
 	if _, err := format.ParseRecord(b, salt, 4104); !errors.Is(err, format.ErrInvalid) {
-		t.Fatalf("at another place: %v", err)
+		t.Fatalf("at another offset: %v", err)
 	}
 	if _, err := format.ParseRecord(b, salt+1, 4096); !errors.Is(err, format.ErrInvalid) {
 		t.Fatalf("in another log: %v", err)
@@ -237,8 +237,13 @@ func TestCutAnywhere(t *testing.T) {
 			n++
 			return nil
 		})
-		if err != nil || len(res.Corrupt) > 0 || res.End%8 != 0 {
-			t.Fatalf("%+v %v", res, err)
+		switch {
+		case err != nil:
+			t.Fatalf("Scan: %v", err)
+		case len(res.Corrupt) > 0:
+			t.Fatalf("got damage at %v, want none", res.Corrupt)
+		case res.End%8 != 0:
+			t.Fatalf("the log ends at %d, want a multiple of 8", res.End)
 		}
 		if n < len(offs) && n+1 < len(offs) && offs[n+1] <= int64(cut) {
 			t.Fatalf("only %d records before %d", n, cut)
@@ -291,8 +296,13 @@ func FuzzScan(f *testing.F) {
 			last = r.Off
 			return nil
 		})
-		if err != nil || res.End < format.FileHeaderSize || res.End%8 != 0 {
-			t.Fatalf("%+v %v", res, err)
+		switch {
+		case err != nil:
+			t.Fatalf("Scan: %v", err)
+		case res.End < format.FileHeaderSize:
+			t.Fatalf("the log ends at %d, want at least %d", res.End, format.FileHeaderSize)
+		case res.End%8 != 0:
+			t.Fatalf("the log ends at %d, want a multiple of 8", res.End)
 		}
 	})
 }
@@ -359,8 +369,15 @@ func TestGolden(t *testing.T) {
 		return nil
 	})
 	want := []format.Type{format.Whole, format.Whole, format.Data, format.Data, format.Whole, format.Commit, format.Delete, format.Mark}
-	if err != nil || len(res.Corrupt) > 0 || res.End != res.Size || !reflect.DeepEqual(types, want) {
-		t.Fatalf("%v %+v %v", types, res, err)
+	switch {
+	case err != nil:
+		t.Fatalf("Scan: %v", err)
+	case len(res.Corrupt) > 0:
+		t.Fatalf("got damage at %v, want none", res.Corrupt)
+	case res.End != res.Size:
+		t.Fatalf("end of the log: got %v, want %v", res.End, res.Size)
+	case !reflect.DeepEqual(types, want):
+		t.Fatalf("got record types %v, want %v", types, want)
 	}
 }
 

@@ -48,8 +48,13 @@ var suite = []struct {
 			t.Fatal(err)
 		}
 		p := make([]byte, 8)
-		if n, err := f.ReadAt(p, 0); n != 8 || err != nil || string(p) != "\x00\x00\x00hello" {
-			t.Fatalf("%d %v %q", n, err, p)
+		switch n, err := f.ReadAt(p, 0); {
+		case err != nil:
+			t.Fatalf("ReadAt: %v", err)
+		case n != 8:
+			t.Fatalf("bytes read: got %d, want 8", n)
+		case string(p) != "\x00\x00\x00hello":
+			t.Fatalf("got %q, want three zeros and hello", p)
 		}
 		if n, err := f.ReadAt(p, 4); n != 4 || err != io.EOF {
 			t.Fatalf("short read: %d %v", n, err)
@@ -99,7 +104,7 @@ var suite = []struct {
 		}
 		defer f.Close()
 		if _, err := f.WriteAt([]byte("x"), 0); err == nil {
-			t.Fatal("written")
+			t.Fatal("a write to a read-only file has succeeded")
 		}
 	}},
 	{"rename replaces", func(t *testing.T, fsys vfs.FS, dir string) {
@@ -208,8 +213,13 @@ var suite = []struct {
 		}
 	}},
 	{"usage", func(t *testing.T, fsys vfs.FS, dir string) {
-		if u, err := fsys.Usage(dir); err != nil || u.Capacity == 0 || u.Free > u.Capacity {
-			t.Fatalf("%+v %v", u, err)
+		switch u, err := fsys.Usage(dir); {
+		case err != nil:
+			t.Fatalf("Usage: %v", err)
+		case u.Capacity == 0:
+			t.Fatalf("got %+v, want a capacity", u)
+		case u.Free > u.Capacity:
+			t.Fatalf("got %d free bytes, want at most the capacity of %d", u.Free, u.Capacity)
 		}
 	}},
 	{"write file", func(t *testing.T, fsys vfs.FS, dir string) {
@@ -263,8 +273,13 @@ func TestMemCrash(t *testing.T) {
 		create(t, m, "/d/g")
 		after := m.Crash(rand.New(rand.NewPCG(seed, 0)))
 		b, err := vfs.ReadFile(after, "/d/f", 1<<20)
-		if err != nil || len(b) < 8192 || !bytes.Equal(b[:4096], old[:4096]) {
-			t.Fatalf("seed %d: synced bytes are gone: %d %v", seed, len(b), err)
+		switch {
+		case err != nil:
+			t.Fatalf("seed %d: %v", seed, err)
+		case len(b) < 8192:
+			t.Fatalf("seed %d: got %d bytes, want at least the 8192 synced ones", seed, len(b))
+		case !bytes.Equal(b[:4096], old[:4096]):
+			t.Fatalf("seed %d: the synced first page has changed", seed)
 		}
 		switch page := b[4096:8192]; {
 		case bytes.Equal(page, old[:4096]):
@@ -279,8 +294,13 @@ func TestMemCrash(t *testing.T) {
 			t.Fatalf("seed %d: a kill lost bytes", seed)
 		}
 	}
-	if kept == 0 || lost == 0 || torn == 0 {
-		t.Fatalf("kept %d, lost %d, torn %d: a crash should do each at times", kept, lost, torn)
+	switch {
+	case kept == 0:
+		t.Fatal("no crash has kept the unsynced page")
+	case lost == 0:
+		t.Fatal("no crash has lost the unsynced page")
+	case torn == 0:
+		t.Fatal("no crash has torn the unsynced page")
 	}
 }
 

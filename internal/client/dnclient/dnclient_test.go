@@ -75,8 +75,15 @@ func TestCalls(t *testing.T) {
 		}
 		buf := make([]byte, size)
 		resp, got, err := n.Read(context.Background(), &dnpb.ReadRequest{}, buf)
-		if err != nil || !bytes.Equal(got, data) || resp.BlockLength != uint64(size) || &got[0] != &buf[0] {
-			t.Fatalf("%d bytes, %v, %v", len(got), resp, err)
+		switch {
+		case err != nil:
+			t.Fatalf("Read: %v", err)
+		case !bytes.Equal(got, data):
+			t.Fatalf("the %d bytes read differ from the %d written", len(got), len(data))
+		case resp.BlockLength != uint64(size):
+			t.Fatalf("block length: got %v, want %v", resp.BlockLength, uint64(size))
+		case &got[0] != &buf[0]:
+			t.Fatal("the payload is not in the caller's buffer")
 		}
 	}
 	list, err := p.At(addr).ListBlocks(context.Background(), &dnpb.ListBlocksRequest{AfterLocal: 4})

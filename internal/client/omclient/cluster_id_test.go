@@ -111,8 +111,13 @@ func TestClusterThatNeverServed(t *testing.T) {
 	mustAnswer(t, c)
 	om.setGroup(inCluster("CID-3"))
 	longAgo()
-	if id, err := c.Cluster(t.Context()); err != nil || id != "CID-2" || !c.choice.Load().final {
-		t.Errorf("the client left the cluster that served it: %s, %v", id, err)
+	switch id, err := c.Cluster(t.Context()); {
+	case err != nil:
+		t.Errorf("Cluster: %v", err)
+	case id != "CID-2":
+		t.Errorf("got cluster %s, want CID-2, which has served the client", id)
+	case !c.choice.Load().final:
+		t.Error("the choice of the cluster is not final")
 	}
 }
 

@@ -49,8 +49,17 @@ func encryption(t *testing.T, f *fixture) {
 	o, err := f.GetObject(f.ctx, f.ref("k"), "")
 	f.must(err)
 	for _, o := range []client.Object{made, o} {
-		if o.Size != 6 || o.StoredSize() != 12 || o.Encryption == nil || o.Encryption.CustomerKeyMD5 != "md5" || string(o.Encryption.Salt) != "salt" {
-			t.Errorf("%+v", o)
+		switch {
+		case o.Size != 6:
+			t.Errorf("size: got %d, want 6", o.Size)
+		case o.StoredSize() != 12:
+			t.Errorf("stored size: got %d, want 12", o.StoredSize())
+		case o.Encryption == nil:
+			t.Errorf("got %+v, want an encrypted object", o)
+		case o.Encryption.CustomerKeyMD5 != "md5":
+			t.Errorf("MD5 of the key: got %q, want %q", o.Encryption.CustomerKeyMD5, "md5")
+		case string(o.Encryption.Salt) != "salt":
+			t.Errorf("salt: got %q, want %q", string(o.Encryption.Salt), "salt")
 		}
 	}
 	for _, r := range [][2]int64{{0, -1}, {0, 12}, {3, 5}, {11, 10}, {12, 1}} {
@@ -79,8 +88,15 @@ func encryptedCopy(t *testing.T, f *fixture, o client.Object) {
 	f.must(err)
 	copied, err := f.GetObject(f.ctx, f.ref("copy"), "")
 	f.must(err)
-	if e := copied.Encryption; e == nil || e.Kind != "SSE-S3" || string(e.WrappedKey) != "wrapped anew" || f.read(copied, 0, -1) != f.read(o, 0, -1) {
-		t.Errorf("copy: %+v", copied)
+	switch e := copied.Encryption; {
+	case e == nil:
+		t.Errorf("got %+v, want an encrypted copy", copied)
+	case e.Kind != "SSE-S3":
+		t.Errorf("kind: got %q, want %q", e.Kind, "SSE-S3")
+	case string(e.WrappedKey) != "wrapped anew":
+		t.Errorf("wrapped key: got %q, want %q", string(e.WrappedKey), "wrapped anew")
+	case f.read(copied, 0, -1) != f.read(o, 0, -1):
+		t.Errorf("stored bytes: got %v, want %v", f.read(copied, 0, -1), f.read(o, 0, -1))
 	}
 }
 
@@ -90,8 +106,13 @@ func encryptedUpload(t *testing.T, f *fixture) {
 	ref := client.UploadRef{KeyRef: f.ref("up"), ID: up.ID}
 	again, err := f.GetUpload(f.ctx, ref)
 	f.must(err)
-	if up.Encryption == nil || again.Encryption == nil || again.Encryption.CustomerKeyMD5 != "md5" {
-		t.Errorf("the upload: %+v, %+v", up, again)
+	switch {
+	case up.Encryption == nil:
+		t.Errorf("CreateUpload: got %+v, want an encrypted upload", up)
+	case again.Encryption == nil:
+		t.Errorf("GetUpload: got %+v, want an encrypted upload", again)
+	case again.Encryption.CustomerKeyMD5 != "md5":
+		t.Errorf("MD5 of the key: got %q, want %q", again.Encryption.CustomerKeyMD5, "md5")
 	}
 	body := strings.Repeat("0123456789", 5<<20/10)
 	put := func(number int, body, salt string) error {
@@ -108,8 +129,17 @@ func encryptedUpload(t *testing.T, f *fixture) {
 	o, err := f.GetObject(f.ctx, f.ref("up"), "")
 	f.must(err)
 	stored, err := o.Parts.All(f.ctx)
-	if err != nil || o.Size != int64(len(body))+4 || o.StoredSize() != 2*o.Size || len(stored) != 2 || string(stored[1].Salt) != "s2" {
-		t.Errorf("the object: %+v", o)
+	switch {
+	case err != nil:
+		t.Errorf("listing the parts: %v", err)
+	case o.Size != int64(len(body))+4:
+		t.Errorf("size: got %v, want %v", o.Size, int64(len(body))+4)
+	case o.StoredSize() != 2*o.Size:
+		t.Errorf("stored size: got %v, want %v", o.StoredSize(), 2*o.Size)
+	case len(stored) != 2:
+		t.Errorf("parts: got %d, want 2", len(stored))
+	case string(stored[1].Salt) != "s2":
+		t.Errorf("salt of the second part: got %q, want %q", string(stored[1].Salt), "s2")
 	}
 	if got := f.read(o, 2*int64(len(body))-2, 4); got != "99tt" {
 		t.Errorf("at the joint: %q", got)

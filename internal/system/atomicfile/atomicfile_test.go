@@ -69,8 +69,13 @@ func TestCreateFile(t *testing.T) {
 	}
 	wg.Wait()
 	entries, err := os.ReadDir(dir)
-	if err != nil || len(entries) != 1 || count.Load() != 1 {
-		t.Errorf("%d files, created %d times, %v", len(entries), count.Load(), err)
+	switch {
+	case err != nil:
+		t.Errorf("ReadDir: %v", err)
+	case len(entries) != 1:
+		t.Errorf("files: got %d, want 1", len(entries))
+	case count.Load() != 1:
+		t.Errorf("creations: got %d, want 1", count.Load())
 	}
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("mode %v, %v", info.Mode(), err)

@@ -42,8 +42,13 @@ func TestOnePerDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = Acquire(dir)
-	if !errors.Is(err, ErrInUse) || !strings.Contains(err.Error(), dir) || !strings.Contains(err.Error(), "by process ") {
-		t.Errorf("second: %v", err)
+	switch {
+	case !errors.Is(err, ErrInUse):
+		t.Errorf("second Acquire: got %v, want %v", err, ErrInUse)
+	case !strings.Contains(err.Error(), dir):
+		t.Errorf("got %q, want it to contain %q", err.Error(), dir)
+	case !strings.Contains(err.Error(), "by process "):
+		t.Errorf("got %q, want it to contain %q", err.Error(), "by process ")
 	}
 	if err := l.Release(); err != nil {
 		t.Fatal(err)

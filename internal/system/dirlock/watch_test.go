@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Only another lock in the same place counts. A disk that is gone harms no other data.
+// Only another lock at the same path counts. A disk that is gone harms no other data.
 func TestWatch(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "disk")
 	l, err := Acquire(dir)

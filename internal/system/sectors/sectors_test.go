@@ -43,8 +43,13 @@ func TestOnlyTheBadSectorReadsAsZeros(t *testing.T) {
 		want := bytes.Clone(d.content)
 		clear(want[start:min(start+4096, len(want))])
 		r, got := NewReader(d), make([]byte, 20_000)
-		if n, err := r.ReadAt(got, 7); err != io.EOF || !bytes.Equal(got[:n], want[7:]) || !r.FoundBadSector() {
-			t.Errorf("sector at %d: %d bytes, %v", start, n, err)
+		switch n, err := r.ReadAt(got, 7); {
+		case err != io.EOF:
+			t.Errorf("sector at %d: got %v, want EOF", start, err)
+		case !bytes.Equal(got[:n], want[7:]):
+			t.Errorf("sector at %d: the %d bytes read are not the file with zeros in that sector", start, n)
+		case !r.FoundBadSector():
+			t.Errorf("sector at %d: the reader does not report it as bad", start)
 		}
 	}
 }

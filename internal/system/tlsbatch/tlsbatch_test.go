@@ -52,8 +52,13 @@ func TestRecordsShareWrites(t *testing.T) {
 		counted.writes = 0
 		n, writeErr := batch.WriteRecords(client, sent)
 		_, readErr := io.ReadFull(client, echo)
-		if err := errors.Join(writeErr, readErr); err != nil || n != size || !bytes.Equal(sent, echo) {
-			t.Fatalf("%d of %d bytes: %v", n, size, err)
+		switch err := errors.Join(writeErr, readErr); {
+		case err != nil:
+			t.Fatalf("echo of %d bytes: %v", size, err)
+		case n != size:
+			t.Fatalf("bytes written: got %v, want %v", n, size)
+		case !bytes.Equal(sent, echo):
+			t.Fatalf("the echo of %d bytes differs from what was sent", size)
 		}
 		if want := (size + batchBytes - 1) / batchBytes; counted.writes != want {
 			t.Errorf("%d bytes took %d writes, want %d", size, counted.writes, want)
