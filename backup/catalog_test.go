@@ -63,13 +63,27 @@ func TestCatalog(t *testing.T) {
 				})
 		}
 		for p, w := range want {
-			if at, ok := c.find(p.container, p.local, p.number); !ok || at.piece != p || (where{at.pack, at.offset}) != w {
-				t.Fatalf("%+v: found %+v", p, at)
+			at, ok := c.find(p.container, p.local, p.number)
+			if !ok {
+				t.Fatalf("the catalog lacks %+v", p)
+			}
+			if at.piece != p {
+				t.Fatalf("found %+v, want %+v", at.piece, p)
+			}
+			if got := (where{at.pack, at.offset}); got != w {
+				t.Fatalf("%+v is at %+v, want %+v", p, got, w)
 			}
 		}
 		for i, length := range lengths {
-			if local := 1<<50 + uint64(i); !c.Has(1, local, length) || c.Has(2, local, length) || c.Has(1, local, length+pieceSize) {
-				t.Fatalf("block %d of %d bytes", i, length)
+			local := 1<<50 + uint64(i)
+			if !c.Has(1, local, length) {
+				t.Fatalf("the catalog lacks block %d of %d bytes", i, length)
+			}
+			if c.Has(2, local, length) {
+				t.Fatalf("block %d is found in container 2, want only container 1", i)
+			}
+			if c.Has(1, local, length+pieceSize) {
+				t.Fatalf("block %d is found with %d bytes, want only %d", i, length+pieceSize, length)
 			}
 		}
 	})

@@ -84,8 +84,15 @@ func TestWrongClockMisdatesNoLaterPoint(t *testing.T) {
 		must(t, w.Round(t.Context(), false))
 		points, err := Points(t.Context(), u.repo)
 		must(t, err)
-		if p := points[len(points)-1]; p.Name() != w.last.Name() || p.InFuture() || p.number != number {
-			t.Errorf("the last point is %s, after %s was written", p.Name(), w.last.Name())
+		p := points[len(points)-1]
+		if p.Name() != w.last.Name() {
+			t.Errorf("the last point is %s, want %s", p.Name(), w.last.Name())
+		}
+		if p.InFuture() {
+			t.Errorf("the last point is dated %v, want no date in the future", p.Time)
+		}
+		if p.number != number {
+			t.Errorf("the last point has number %d, want %d", p.number, number)
 		}
 	}
 }

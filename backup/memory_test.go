@@ -65,7 +65,7 @@ func BenchmarkTenMillionBlocks(b *testing.B) {
 }
 
 const (
-	// madeUpBlock is small, to save time. But it fills whole packs, and takes as much room in all lists as 4 KiB do.
+	// madeUpBlock is small, to save time. But it fills whole packs, and takes as much space in all lists as 4 KiB do.
 	madeUpBlock = 800
 	madeUpRound = 100_000 // blocks
 )

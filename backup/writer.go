@@ -498,7 +498,7 @@ func (w *Writer) next(h ombackup.Header) Point {
 		p.serial = w.last.serial + h.Index - w.index
 	}
 	p.serial = max(p.serial, w.rivals.newest.serial+1) // a restore must prefer this point to those of rivals
-	if h.After == 0 {                                  // om has sent a base, which begins a chain
+	if isBase := h.After == 0; isBase {
 		start := stampOf(h.Time)
 		parent := w.last.chain.start
 		if start <= parent {

@@ -53,7 +53,8 @@ func newUnreliable(t *testing.T, address string) (u *unreliable, w *Writer) {
 	c := client.New(u, u, client.DefaultConfig())
 	t.Cleanup(func() { must(t, c.Close()) })
 	var err error
-	u.repo, err = backend.Open(t.Context(), backend.Options{Address: address, Password: "long enough", Transport: u}, true)
+	options := backend.Options{Address: address, Password: "long enough", Transport: u}
+	u.repo, err = backend.Open(t.Context(), options, true)
 	must(t, err)
 	w, err = NewWriter(t.Context(), Store{Client: c, OMs: []ombackup.Source{u}}, u.repo,
 		Config{Keep: 30 * day, PackSize: 2 * madeUpBlock})

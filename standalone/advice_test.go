@@ -200,7 +200,7 @@ func TestAdviceForUnavailableMetadata(t *testing.T) {
 	m.put()
 }
 
-// Other programs have filled all disks, and om fails at every start until there is room again.
+// Other programs have filled all disks, and om fails at every start until there is space again.
 func TestAdviceForUnavailableMetadataOnFullDisks(t *testing.T) {
 	testenv.Slow(t)
 	var isFull atomic.Bool

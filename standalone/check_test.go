@@ -273,8 +273,14 @@ func TestCheckFindsAnUnknownContainer(t *testing.T) {
 	t.Parallel()
 	c := start(t, Options{DataDir: t.TempDir(), Conf: set(t, map[string]string{"hdds.heartbeat.interval": "100ms"})})
 	id, r := plantUnknownContainer(t, c)
-	if len(r.Findings) != 1 || r.Findings[0].Kind != check.KindUnknownContainer || !r.DeletionsStopped {
-		t.Errorf("the check finds %v", r)
+	if len(r.Findings) != 1 {
+		t.Fatalf("the check finds %v, want one finding", r.Findings)
+	}
+	if kind := r.Findings[0].Kind; kind != check.KindUnknownContainer {
+		t.Errorf("the check finds %v, want %v", kind, check.KindUnknownContainer)
+	}
+	if !r.DeletionsStopped {
+		t.Error("the unknown container has not stopped the deletions")
 	}
 	if _, _, err := c.nodes.all()[0].Read(t.Context(), &dnpb.ReadRequest{Block: id, Length: 1}, nil); err != nil {
 		t.Error(err)

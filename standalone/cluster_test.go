@@ -121,7 +121,7 @@ func TestEphemeralLeavesNothing(t *testing.T) {
 	c := start(t, Options{Ephemeral: true, DataDir: parent})
 	do(t, http.MethodPut, c.Endpoint()+"/bucket", nil)
 	if c.DataDir() == parent {
-		t.Error("it uses the given directory itself")
+		t.Error("the ephemeral store uses the given directory, want a subfolder")
 	}
 	if err := c.Close(); err != nil {
 		t.Fatal(err)

@@ -76,8 +76,11 @@ func TestFailedGrowthHasAWayBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := Start(t.Context(), Options{DataDir: folder})
-	if err == nil || !strings.Contains(err.Error(), "delete the file "+list) || os.Remove(list) != nil {
-		t.Fatal("the start gives no advice:", err)
+	if want := "delete the file " + list; err == nil || !strings.Contains(err.Error(), want) {
+		t.Fatalf("the start returns %v, want an error with %q", err, want)
+	}
+	if err := os.Remove(list); err != nil {
+		t.Fatal(err)
 	}
 	c, err := Start(t.Context(), Options{DataDir: folder})
 	if err != nil || c.Close() != nil {

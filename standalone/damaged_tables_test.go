@@ -77,7 +77,7 @@ func TestOnlyOMNamesItsBackup(t *testing.T) {
 			t.Errorf("the store stops with: %v", err)
 		}
 	case <-time.After(time.Minute):
-		t.Fatal("the store goes on")
+		t.Fatal("the store still runs after a minute, want it to stop because of the damage")
 	}
 	cancel()
 	if err := <-answer; err != nil {
@@ -163,8 +163,14 @@ func TestCheckReplacesADamagedMetadataBackup(t *testing.T) {
 			t.Fatal(err)
 		}
 		report := runCheck(t, c, client.CheckOptions{ReadData: true})
-		if !report.Passed || len(report.Findings) != 1 || !strings.Contains(report.Findings[0].Text, base) {
-			t.Errorf("%s: the report should pass and name the backup: %v", name, report)
+		if !report.Passed {
+			t.Errorf("%s: the check has failed, want it to pass: %v", name, report)
+		}
+		if len(report.Findings) != 1 {
+			t.Fatalf("%s: the check finds %v, want one finding", name, report.Findings)
+		}
+		if text := report.Findings[0].Text; !strings.Contains(text, base) {
+			t.Errorf("%s: the finding is %q, want it to name %s", name, text, base)
 		}
 		if _, _, _, err := ombackup.Find(copies); err != nil {
 			t.Errorf("%s: after the check: %v", name, err)

@@ -12,7 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
-// Six folders of one file system store 4+2 shards, so two thirds of its space are room for objects.
+// Six folders of one file system store 4+2 shards, so two thirds of its space are usable for objects.
 func TestVeeamAndTheStatusHaveTheSameRoom(t *testing.T) {
 	m := newMachine(t, 6, func(o *Options) {
 		if err := o.Conf.Set("mini.om.encoding.default", "rs-4-2", "test"); err != nil {
@@ -23,9 +23,9 @@ func TestVeeamAndTheStatusHaveTheSameRoom(t *testing.T) {
 	document := do(t, http.MethodGet, m.Endpoint()+"/bucket/.system-d26a9498-cb7c-4a87-a44a-8ae204f5ba6c/capacity.xml", nil)
 	status, err := m.client.Status(t.Context())
 	m.must(err, xml.Unmarshal(document, &veeam))
-	for name, room := range map[string]uint64{"Veeam": veeam.Available, "the status": status.RoomBytes} {
-		if share := float64(room) / float64(status.FreeBytes); math.Abs(share-2./3) > 0.1 { // other tests use the disk too
-			t.Errorf("%s has room for %d bytes, and %d are free", name, room, status.FreeBytes)
+	for name, usable := range map[string]uint64{"Veeam": veeam.Available, "the status": status.RoomBytes} {
+		if share := float64(usable) / float64(status.FreeBytes); math.Abs(share-2./3) > 0.1 { // other tests use the disk too
+			t.Errorf("%s has space for %d bytes, and %d are free", name, usable, status.FreeBytes)
 		}
 	}
 }

@@ -224,8 +224,8 @@ func TestRestoreNewerMetadata(t *testing.T) {
 			t.Errorf("%s is %q", key, got)
 		}
 	}
-	if len(keys(t, c, bucket)) != 3 {
-		t.Error("a key is not listed")
+	if listed := keys(t, c, bucket); len(listed) != 3 {
+		t.Errorf("the bucket lists %v, want three keys", listed)
 	}
 	if err := stored(t.Context(), c, client.KeyRef{BucketRef: bucket, Key: "lost"}, []byte("lost")); err == nil {
 		t.Error("the lost object was read")
@@ -260,8 +260,8 @@ func TestRestoreFromDatanode(t *testing.T) {
 	}
 	restore(t, copies, dir)
 	c = start(t, Options{DataDir: dir})
-	if len(keys(t, c, bucket)) != 1 {
-		t.Error("the key is not there")
+	if listed := keys(t, c, bucket); len(listed) != 1 {
+		t.Errorf("the restored bucket lists %v, want one key", listed)
 	}
 	if got := do(t, "GET", c.Endpoint()+"/bucket/kept", nil); string(got) != "kept" {
 		t.Errorf("got %q", got)

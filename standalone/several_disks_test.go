@@ -372,8 +372,15 @@ func TestReplacedDiskReturns(t *testing.T) {
 	testenv.Eventually(t, "the old datanode is out of service", inState(ompb.Decommissioning))
 	m.restart(func() { m.must(os.RemoveAll(old.Path), os.Rename(old.Path+".real", old.Path)) })
 	testenv.Eventually(t, "the old datanode is in service", inState(ompb.InService))
-	if now := m.disks().memberDisks(); len(now) != 3 || now[2].Trouble != nil || !slices.Equal(now[2].Nodes, old.Nodes) {
-		t.Errorf("the disks are %+v", now)
+	now := m.disks().memberDisks()
+	if len(now) != 3 {
+		t.Fatalf("the disks are %+v, want three", now)
+	}
+	if now[2].Trouble != nil {
+		t.Errorf("the returned disk is not used: %v", now[2].Trouble)
+	}
+	if !slices.Equal(now[2].Nodes, old.Nodes) {
+		t.Errorf("the returned disk has the datanodes %v, want %v", now[2].Nodes, old.Nodes)
 	}
 }
 

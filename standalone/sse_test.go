@@ -61,7 +61,7 @@ func TestEncryptionKeysConfigured(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := Start(t.Context(), Options{DataDir: t.TempDir(), Conf: settings}); err == nil {
-		t.Error("started with keys that are none")
+		t.Error("the store has started with malformed keys, want an error")
 	}
 }
 

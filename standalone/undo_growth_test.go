@@ -18,8 +18,12 @@ func TestUndoKeepsTheRedundancyOfAGrownStore(t *testing.T) {
 	undone, err := m.Client().UndoSettings(t.Context(), ref, beforeGrowth, false)
 	m.must(err)
 	b, err := m.Client().GetBucket(t.Context(), ref, "")
-	if err != nil || b.Replication != client.Three || len(undone.Steps) != 1 {
-		t.Errorf("the replication is %s after %v: %v", b.Replication, undone, err)
+	m.must(err)
+	if b.Replication != client.Three {
+		t.Errorf("the replication is %s, want %s", b.Replication, client.Three)
+	}
+	if len(undone.Steps) != 1 {
+		t.Errorf("the undo has the steps %v, want one", undone.Steps)
 	}
 }
 

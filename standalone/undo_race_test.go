@@ -24,8 +24,14 @@ func TestErasedVersionReturnsBelowAWriteDuringTheUndo(t *testing.T) {
 	}
 	do(t, "PUT", url+"/k", []byte("new"))
 	done, err := store.Restore(ctx, bucket, plan.Steps, "")
-	if err != nil || len(done.Errs) != 1 || !errors.Is(done.Errs[0], ozerr.PreconditionFailed) {
-		t.Fatal(done, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(done.Errs) != 1 {
+		t.Fatalf("the steps end with %v, want one error", done.Errs)
+	}
+	if !errors.Is(done.Errs[0], ozerr.PreconditionFailed) {
+		t.Fatalf("the step ends with %v, want %v", done.Errs[0], ozerr.PreconditionFailed)
 	}
 	for id, content := range map[string]string{"": "new", "null": "original"} {
 		o, err := store.GetObject(ctx, client.KeyRef{BucketRef: bucket, Key: "k", VersionID: id}, "")

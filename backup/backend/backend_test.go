@@ -78,8 +78,14 @@ func TestUnmountedFolder(t *testing.T) {
 	_, read := p.ReadAll(t.Context(), "a/file", 1)
 	_, listed := p.List(t.Context(), "a/")
 	for _, err := range []error{opened, read, listed, p.Write(t.Context(), "a/new", []byte("x"), time.Time{})} {
-		if err == nil || errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "is its disk mounted?") {
-			t.Errorf("got %v", err)
+		if err == nil {
+			t.Fatal("an operation on an unmounted disk succeeded, want an error")
+		}
+		if errors.Is(err, ErrDamaged) {
+			t.Errorf("got %v, want an error other than ErrDamaged", err)
+		}
+		if want := "is its disk mounted?"; !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want an error with %q", err, want)
 		}
 	}
 	if left, _ := os.ReadDir(dir); len(left) > 0 {
@@ -134,8 +140,13 @@ func TestAddresses(t *testing.T) {
 		"s3://id:secret@bucket/prefix":                    "",
 	} {
 		b, err := openStorage(Options{Address: address})
-		if (want == "") != (err != nil) || (err == nil && b.String() != want) || (err != nil && strings.Contains(err.Error(), "secret")) {
-			t.Errorf("%s: %v, %v", address, b, err)
+		switch {
+		case (want == "") != (err != nil):
+			t.Errorf("%s: got the error %v, want an error: %t", address, err, want == "")
+		case err == nil && b.String() != want:
+			t.Errorf("%s is shown as %s, want %s", address, b, want)
+		case err != nil && strings.Contains(err.Error(), "secret"):
+			t.Errorf("%s: got %q, want an error without the secret", address, err)
 		}
 	}
 }
@@ -161,8 +172,13 @@ func TestOlderBackupIsLeftAlone(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(dir, keyFile), []byte(key), 0o600))
 	_, err := Open(t.Context(), Options{Address: dir, Password: "long enough"}, true)
 	files, _ := os.ReadDir(dir)
-	if content, _ := os.ReadFile(filepath.Join(dir, keyFile)); !errors.Is(err, dataformat.ErrOlder) ||
-		len(files) != 1 || string(content) != key {
-		t.Errorf("%v; the folder has %v", err, files)
+	if !errors.Is(err, dataformat.ErrOlder) {
+		t.Errorf("got %v, want %v", err, dataformat.ErrOlder)
+	}
+	if len(files) != 1 {
+		t.Errorf("the folder has %v, want only the key file", files)
+	}
+	if content, _ := os.ReadFile(filepath.Join(dir, keyFile)); string(content) != key {
+		t.Errorf("the key file has %q, want %q", content, key)
 	}
 }

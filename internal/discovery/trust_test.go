@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// An announcement counts only if its owner has a right to the place.
+// An announcement counts only if its owner has a right to the folder.
 func TestAnnouncementsOfOthers(t *testing.T) {
 	home := t.TempDir()
 	dirs := []string{filepath.Join(home, ".ozone")}

@@ -51,12 +51,24 @@ func TestFetch(t *testing.T) {
 		om.state[i] = byte(i * i >> 3 * i >> 7)
 	}
 	path, h, err := Fetch(t.Context(), om, &ompb.GetBackup{}, dir, nil)
-	if err != nil || h.Index != 7 || h.Cluster != "CID-1" {
-		t.Fatalf("%+v, %v", h, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if h.Index != 7 {
+		t.Fatalf("the backup has index %d, want 7", h.Index)
+	}
+	if h.Cluster != "CID-1" {
+		t.Fatalf("the backup is of cluster %q, want CID-1", h.Cluster)
 	}
 	found, _, skipped, err := Find(dir)
-	if err != nil || found != path || len(skipped) > 0 {
-		t.Errorf("found %s, skipped %v, %v", found, skipped, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if found != path {
+		t.Errorf("found %s, want %s", found, path)
+	}
+	if len(skipped) > 0 {
+		t.Errorf("skipped %v, want nothing", skipped)
 	}
 	_, stream, err := Open(path)
 	if err != nil {
@@ -71,7 +83,7 @@ func TestFetch(t *testing.T) {
 	}
 	om.lost = true
 	if _, _, err := Fetch(t.Context(), om, &ompb.GetBackup{}, dir, nil); err == nil {
-		t.Error("a backup without om")
+		t.Error("Fetch succeeded although om was lost, want an error")
 	}
 	if all, err := os.ReadDir(dir); err != nil || len(all) != 1 {
 		t.Errorf("an interrupted copy left something: %v, %v", all, err)
@@ -97,8 +109,11 @@ func TestHangingExport(t *testing.T) {
 		began := time.Now()
 		for range 2 {
 			_, err := spool.Read(ctx, &ompb.GetBackup{}, 1)
-			if took := time.Since(began); err == nil || took < 2*time.Hour || took > 3*time.Hour {
-				t.Errorf("after %v: %v", took, err)
+			if err == nil {
+				t.Error("the read of a hanging export succeeded, want an error")
+			}
+			if took := time.Since(began); took < 2*time.Hour || took > 3*time.Hour {
+				t.Errorf("the read ended after %v, want two to three hours", took)
 			}
 		}
 		close(thaw)
@@ -135,8 +150,15 @@ func TestDamageIsRefused(t *testing.T) {
 		changed[i] ^= 1
 		refused("changed", i, changed)
 	}
-	if found, _, skipped, err := Find(dir); err != nil || found != path || len(skipped) != 1 {
-		t.Errorf("found %s, skipped %v, %v", found, skipped, err)
+	found, _, skipped, err := Find(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if found != path {
+		t.Errorf("found %s, want %s", found, path)
+	}
+	if len(skipped) != 1 {
+		t.Errorf("skipped %v, want one file", skipped)
 	}
 }
 

@@ -43,8 +43,14 @@ func wantRestored(t *testing.T, path, want string, warnings int) {
 		t.Fatal(err)
 	}
 	got, err := io.ReadAll(stream)
-	if err := errors.Join(err, stream.Close()); err != nil || string(got) != want || len(skipped) != warnings {
-		t.Errorf("%q instead of %q, skipped %v, %v", got, want, skipped, err)
+	if err := errors.Join(err, stream.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if string(got) != want {
+		t.Errorf("restored %q, want %q", got, want)
+	}
+	if len(skipped) != warnings {
+		t.Errorf("skipped %v, want %d warnings", skipped, warnings)
 	}
 }
 
@@ -98,13 +104,25 @@ func TestNewBaseIsDue(t *testing.T) {
 	long := func(baseBytes int64, atLeast time.Duration, indexes ...uint64) bool {
 		err := os.Truncate(writeChain(t, dir, indexes...)[0], baseBytes)
 		c, newest := Newest(dir)
-		if err != nil || newest != nil || c.Last.Index != indexes[len(indexes)-1] {
-			t.Fatal(c, err, newest)
+		if err := errors.Join(err, newest); err != nil {
+			t.Fatal(err)
+		}
+		if want := indexes[len(indexes)-1]; c.Last.Index != want {
+			t.Fatalf("the chain ends at entry %d, want %d", c.Last.Index, want)
 		}
 		return c.NewBaseDue(atLeast)
 	}
-	if long(1<<20, 0, 1, 2, 3) || long(1000, 3*time.Hour, 1, 2, 3) || !long(1000, 0, 1, 2, 3) || !long(1<<20, 0, 4, 200) {
-		t.Error("a base is due at the wrong time")
+	if long(1<<20, 0, 1, 2, 3) {
+		t.Error("a base is due after a few changes to a large base")
+	}
+	if long(1000, 3*time.Hour, 1, 2, 3) {
+		t.Error("a base is due before the chain has its minimum age")
+	}
+	if !long(1000, 0, 1, 2, 3) {
+		t.Error("no base is due after changes to a small base")
+	}
+	if !long(1<<20, 0, 4, 200) {
+		t.Error("no base is due for the chain from entry 4 to entry 200")
 	}
 	if err := os.Truncate(writeChain(t, dir, 300, 301)[1], 3); err != nil {
 		t.Fatal(err)

@@ -35,8 +35,14 @@ func TestSources(t *testing.T) {
 		"an unadopted leader is alone": {[]member{recovered}, []member{recovered}, 20, true},
 	} {
 		got, atLeast, led := Sources(t.Context(), c.oms)
-		if !slices.Equal(got, c.want) || atLeast != c.atLeast || led != c.led {
-			t.Errorf("%s: got %v, %d, %t; want %v, %d, %t", name, got, atLeast, led, c.want, c.atLeast, c.led)
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: the sources are %v, want %v", name, got, c.want)
+		}
+		if atLeast != c.atLeast {
+			t.Errorf("%s: the least index is %d, want %d", name, atLeast, c.atLeast)
+		}
+		if led != c.led {
+			t.Errorf("%s: led is %t, want %t", name, led, c.led)
 		}
 	}
 }

@@ -66,8 +66,11 @@ func TestBootstrapDecision(t *testing.T) {
 		answers := map[string]peerResponse{"om2": c.om2, "om3": c.om3}
 		m.dismissForeign(answers)
 		leader, why := m.verdict(answers)
-		if leader != c.leader || (why == "") != (c.why == "") || !strings.Contains(why, c.why) {
-			t.Errorf("%s: leader %q, why %q", name, leader, why)
+		if leader != c.leader {
+			t.Errorf("%s: the leader is %q, want %q", name, leader, c.leader)
+		}
+		if (why == "") != (c.why == "") || !strings.Contains(why, c.why) {
+			t.Errorf("%s: the reason to wait is %q, want %q", name, why, c.why)
 		}
 	}
 }

@@ -24,8 +24,10 @@ func TestOnlyTheLeaderKnowsWhoIsRemoved(t *testing.T) {
 			{Role: raftnode.Role{ID: "om3"}, Joined: true},
 		}
 		markRemoved(all, c.peer)
-		if all[0].Removed || all[1].Removed || all[2].Removed != c.removed {
-			t.Errorf("after the answer %v: %+v", c.peer, all)
+		got := [...]bool{all[0].Removed, all[1].Removed, all[2].Removed}
+		want := [...]bool{false, false, c.removed}
+		if got != want {
+			t.Errorf("after the answer %v, Removed is %v, want %v", c.peer, got, want)
 		}
 	}
 }

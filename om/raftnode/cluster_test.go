@@ -22,8 +22,11 @@ func TestThreeNodesElectAnotherLeader(t *testing.T) {
 			c.sameState(id)
 			_, err := n.Propose(testContext(t), createVolume("two"))
 			var e *ozerr.Error
-			if !errors.As(err, &e) || e.Code != ozerr.NotLeader || e.Detail != leader.cfg.self().RPCAddress {
-				t.Errorf("follower %s answered %v, want NOT_LEADER with the leader's address", id, err)
+			if !errors.As(err, &e) || e.Code != ozerr.NotLeader {
+				t.Fatalf("follower %s answered %v, want NOT_LEADER", id, err)
+			}
+			if want := leader.cfg.self().RPCAddress; e.Detail != want {
+				t.Errorf("follower %s names the leader %q, want %q", id, e.Detail, want)
 			}
 			if err := n.ReadIndex(testContext(t)); !errors.Is(err, ozerr.NotLeader) {
 				t.Errorf("follower %s let a read pass: %v", id, err)
@@ -57,7 +60,7 @@ func TestMinorityAnswersNothing(t *testing.T) {
 			t.Errorf("a write without a quorum: %v", err)
 		}
 		if err := leader.ReadIndex(testContext(t)); err == nil {
-			t.Error("a read without a quorum")
+			t.Error("a read without a quorum succeeded, want an error")
 		}
 	})
 }

@@ -53,7 +53,7 @@ func FuzzCheckpointFile(f *testing.F) {
 		}
 		m, err := readCheckpoint(path)
 		if err == nil && m == nil {
-			t.Error("a file without a checkpoint is not a file")
+			t.Error("readCheckpoint returns neither a checkpoint nor an error for an existing file")
 		}
 		if errors.Is(err, os.ErrNotExist) {
 			t.Error(err)

@@ -70,15 +70,18 @@ func TestLostNodeIsTakenInAgain(t *testing.T) {
 			}
 		}
 		c.start(lost, false)
-		if r, ok := c.role(leader, lost); !asked || !ok || r.Voter {
-			t.Errorf("asked %t, role %+v", asked, r)
+		if !asked {
+			t.Error("the empty node has started without asking to be admitted")
+		}
+		if r, ok := c.role(leader, lost); !ok || r.Voter {
+			t.Errorf("the role is %+v (in the group: %t), want a learner", r, ok)
 		}
 		if err := leader.Promote(testContext(t), lost, 0); !errors.Is(err, ozerr.Unavailable) && leader.raft.CommitIndex() > promoteLag {
 			t.Errorf("a learner far behind was promoted: %v", err)
 		}
 		c.promote(leader, lost)
 		if r, _ := c.role(leader, lost); !r.Voter {
-			t.Error("it has no vote")
+			t.Error("the promoted learner has no vote")
 		}
 		// The node votes: with it, there is a majority without one of the others.
 		for _, id := range c.followers(leader) {
@@ -142,10 +145,10 @@ func TestAdmitRefuses(t *testing.T) {
 		leader := c.propose(createVolume("one"))
 		other := c.followers(leader)[0]
 		for name, p := range map[string]Peer{
-			"itself":      leader.cfg.self(),
-			"no id":       {RaftAddress: "x:1"},
-			"no address":  {ID: "om9"},
-			"taken place": {ID: "om9", RaftAddress: c.nodes[other].cfg.self().RaftAddress},
+			"itself":        leader.cfg.self(),
+			"no id":         {RaftAddress: "x:1"},
+			"no address":    {ID: "om9"},
+			"taken address": {ID: "om9", RaftAddress: c.nodes[other].cfg.self().RaftAddress},
 		} {
 			if err := leader.Admit(testContext(t), p); !errors.Is(err, ozerr.InvalidArgument) {
 				t.Errorf("%s: %v", name, err)
@@ -233,14 +236,18 @@ func TestDamagedStateIsSetAside(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if list, err := DamagedDirs(cfg.Dir); err != nil || len(list) != 1 || list[0] != aside {
-				t.Errorf("aside: %v, %v", list, err)
+			list, err := DamagedDirs(cfg.Dir)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if len(list) != 1 || list[0] != aside {
+				t.Errorf("the damaged directories are %v, want only %s", list, aside)
 			}
 			asked := false
 			cfg.Begin = func() (bool, error) { asked = true; return true, nil }
 			closeNode(t, openOne(t, cfg))
 			if !asked {
-				t.Error("what is left is not empty")
+				t.Error("after the quarantine, the node has not started as an empty one")
 			}
 		})
 	}
@@ -358,8 +365,11 @@ func TestLearnerWithANewerTerm(t *testing.T) {
 			}
 		}
 		c.start(learner, false)
-		if r, ok := c.role(c.leader(), learner); !ok || r.Voter || c.nodes[learner].raft.CurrentTerm() < FirstTimedTerm {
-			t.Fatalf("role %+v in term %d", r, c.nodes[learner].raft.CurrentTerm())
+		if r, ok := c.role(c.leader(), learner); !ok || r.Voter {
+			t.Fatalf("the role is %+v (in the group: %t), want a learner", r, ok)
+		}
+		if term := c.nodes[learner].raft.CurrentTerm(); term < FirstTimedTerm {
+			t.Fatalf("the learner is in term %d, want at least %d", term, uint64(FirstTimedTerm))
 		}
 		c.propose(createVolume("after"))
 		c.sameState(learner)

@@ -95,8 +95,11 @@ func TestStalledDiskMovesLeadership(t *testing.T) {
 			t.Error("a write was acknowledged that no majority has")
 		}
 		c.sameState(old.cfg.ID)
-		if !hasVolumeNow(t, old, "two") || hasVolumeNow(t, old, "stuck") {
-			t.Error("it did not follow the new leader")
+		if !hasVolumeNow(t, old, "two") {
+			t.Error("the old leader lacks the volume of the new leader")
+		}
+		if hasVolumeNow(t, old, "stuck") {
+			t.Error("the old leader has applied the write that no majority has")
 		}
 	})
 }

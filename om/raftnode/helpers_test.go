@@ -227,7 +227,7 @@ func (c *cluster) leader() *Node {
 		<-found
 	}
 	if n == nil {
-		c.t.Fatal("no leader")
+		c.t.Fatal("no node has become the leader before the timeout")
 	}
 	return n
 }

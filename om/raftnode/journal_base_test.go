@@ -73,8 +73,14 @@ func TestTablesWithoutARowBecomeNoBase(t *testing.T) {
 	var failure error
 	c.TableFailed = func(err error) { failure = err }
 	n := openOne(t, c)
-	if err := n.fsm.writeBase(t.Context(), j); err == nil || len(j.bases) != 2 || !errors.Is(failure, table.ErrCorrupt) {
-		t.Errorf("%d bases after %v; the node ends with %v", len(j.bases), err, failure)
+	if n.fsm.writeBase(t.Context(), j) == nil {
+		t.Error("a base was written from corrupt tables, want an error")
+	}
+	if len(j.bases) != 2 {
+		t.Errorf("the journal has %d bases, want 2", len(j.bases))
+	}
+	if !errors.Is(failure, table.ErrCorrupt) {
+		t.Errorf("the node ends with %v, want %v", failure, table.ErrCorrupt)
 	}
 	closeNode(t, n)
 	if _, err := Open(c); !errors.Is(err, table.ErrCorrupt) {
@@ -90,8 +96,10 @@ func TestPreviousBaseReplacesADamagedOne(t *testing.T) {
 	}
 	n := openOne(t, c)
 	defer closeNode(t, n)
-	if !hasVolume(t, n, "first") || !hasVolume(t, n, "second") {
-		t.Error("a volume is missing")
+	for _, name := range []string{"first", "second"} {
+		if !hasVolume(t, n, name) {
+			t.Errorf("volume %s is missing after the start", name)
+		}
 	}
 }
 

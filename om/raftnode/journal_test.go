@@ -51,7 +51,7 @@ func TestFailedCheckpointEndsANodeWithAJournal(t *testing.T) {
 			t.Error(err)
 		}
 	case <-testContext(t).Done():
-		t.Error("the node goes on")
+		t.Error("the node keeps running, want a fatal error that names MARKER.tmp")
 	}
 }
 
@@ -63,8 +63,19 @@ func TestTruncatedRecordIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	logs, err := decodeRecord(j.last)
-	if err != nil || len(logs) != 1 || logs[0].Index != 300 || logs[0].Term != 1<<50 || string(logs[0].Data) != "members" {
-		t.Fatal(logs, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(logs) != 1 {
+		t.Fatalf("the record has %d entries, want 1", len(logs))
+	}
+	type fields struct {
+		index, term uint64
+		data        string
+	}
+	want := fields{300, 1 << 50, "members"}
+	if got := (fields{logs[0].Index, logs[0].Term, string(logs[0].Data)}); got != want {
+		t.Fatalf("the entry is %+v, want %+v", got, want)
 	}
 	for n := 1; n < len(j.last); n++ {
 		if _, err := decodeRecord(j.last[:n]); err == nil {

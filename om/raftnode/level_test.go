@@ -57,8 +57,17 @@ func TestEntryOfAnOlderLeader(t *testing.T) {
 			t.Fatal(err)
 		}
 		reqs, err := decodeRequests(nextRelease(), got, bodies)
-		if err != nil || len(reqs) != 1 || reqs[0].GetCommitKey().GetKey() != want || reqs[0].TimeNs != 5 {
-			t.Errorf("level %d: %v, %v", level, reqs, err)
+		if err != nil {
+			t.Fatalf("level %d: %v", level, err)
+		}
+		if len(reqs) != 1 {
+			t.Fatalf("level %d: got %d requests, want 1", level, len(reqs))
+		}
+		if key := reqs[0].GetCommitKey().GetKey(); key != want {
+			t.Errorf("level %d: the key is %q, want %q", level, key, want)
+		}
+		if reqs[0].TimeNs != 5 {
+			t.Errorf("level %d: the time is %d, want 5", level, reqs[0].TimeNs)
 		}
 	}
 }
@@ -77,7 +86,7 @@ func TestDowngradeIsRefused(t *testing.T) {
 	n, err := Open(cfg)
 	if err == nil {
 		closeNode(t, n)
-		t.Fatal("it opens")
+		t.Fatal("the node opens a state of a higher feature level, want an error")
 	}
 	if errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "install the newer version") {
 		t.Error(err)

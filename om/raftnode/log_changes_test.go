@@ -56,8 +56,11 @@ func TestChangesContinueABackup(t *testing.T) {
 	follow := func() {
 		for index < n.Applied() {
 			changes, last, lastTerm, err := n.Changes("dn", index, term)
-			if err != nil || len(changes) == 0 || len(changes) > maxChanges {
-				t.Fatalf("%d bytes after entry %d, %v", len(changes), index, err)
+			if err != nil {
+				t.Fatalf("the changes after entry %d: %v", index, err)
+			}
+			if len(changes) == 0 || len(changes) > maxChanges {
+				t.Fatalf("got %d bytes after entry %d, want 1 to %d", len(changes), index, maxChanges)
 			}
 			parts, index, term = append(parts, changes), last, lastTerm
 		}
@@ -70,8 +73,11 @@ func TestChangesContinueABackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	follow()
-	if changes, _, _, err := n.Changes("dn", index, term); err != nil || len(changes) > 0 || len(parts) != 4 {
-		t.Fatalf("%d parts, then %d bytes, %v", len(parts), len(changes), err)
+	if changes, _, _, err := n.Changes("dn", index, term); err != nil || len(changes) > 0 {
+		t.Fatalf("after the last entry, got %d bytes and the error %v, want neither", len(changes), err)
+	}
+	if len(parts) != 4 {
+		t.Fatalf("got %d parts, want 4", len(parts))
 	}
 	if hash, err := unpackedHash(t, parts...); err != nil || hash != stateHash(t, n) {
 		t.Errorf("another state, %v", err)

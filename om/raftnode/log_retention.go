@@ -77,7 +77,8 @@ func (n *Node) trimLog() error {
 		return err
 	}
 	keep := min(m.checkpoint, m.last-trailing) + 1 // the index of the first entry that stays
-	if n.cfg.Journal == nil {                      // otherwise the log is in memory, and nobody reads it
+	// With a Journal, the log is in memory, and nobody reads it.
+	if n.cfg.Journal == nil {
 		wanted, err := n.oldestWanted()
 		if err != nil {
 			return err

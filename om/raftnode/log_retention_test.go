@@ -96,8 +96,14 @@ func TestLogGrowsWithTheTable(t *testing.T) {
 		kept += f.bytes
 	}
 	err = n.fsm.use(func(db *table.DB) error { quarter = db.Size() / 4; return nil })
-	if err != nil || quarter < 256<<10 || kept > quarter || kept < quarter-128<<10 {
-		t.Errorf("%d bytes of log, a quarter of the table has %d, %v", kept, quarter, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if quarter < 256<<10 {
+		t.Fatalf("a quarter of the table has %d bytes, want at least 256 KiB", quarter)
+	}
+	if least := quarter - 128<<10; kept < least || kept > quarter {
+		t.Errorf("the log has %d bytes, want %d to %d", kept, least, quarter)
 	}
 }
 

@@ -28,8 +28,14 @@ func TestRecordsAreChecked(t *testing.T) {
 		stored.Extensions = withChecksum(&l)
 		good := stored
 		good.Extensions = bytes.Clone(stored.Extensions)
-		if !cutChecksum(&good) || !bytes.Equal(good.Extensions, l.Extensions) || !bytes.Equal(good.Data, l.Data) {
-			t.Fatal("an intact record is refused or changed")
+		if !cutChecksum(&good) {
+			t.Fatal("an intact record is refused")
+		}
+		if !bytes.Equal(good.Extensions, l.Extensions) {
+			t.Fatalf("the extensions are %x, want %x", good.Extensions, l.Extensions)
+		}
+		if !bytes.Equal(good.Data, l.Data) {
+			t.Fatalf("the data are %x, want %x", good.Data, l.Data)
 		}
 		bad := stored
 		switch rapid.IntRange(0, 4).Draw(t, "damage") {
@@ -218,8 +224,14 @@ func TestCutLogIsReadAfterRestart(t *testing.T) {
 					term = 2
 				}
 				l := new(raft.Log)
-				if err := s.GetLog(i+1, l); err != nil || l.Term != term || !bytes.Equal(l.Data, fmt.Append(nil, i+1, term)) {
-					t.Errorf("keep %d, round %d: entry %d is %v, %v", keep, round, i+1, l, err)
+				if err := s.GetLog(i+1, l); err != nil {
+					t.Fatalf("keep %d, round %d: entry %d: %v", keep, round, i+1, err)
+				}
+				if l.Term != term {
+					t.Errorf("keep %d, round %d: entry %d has term %d, want %d", keep, round, i+1, l.Term, term)
+				}
+				if want := fmt.Append(nil, i+1, term); !bytes.Equal(l.Data, want) {
+					t.Errorf("keep %d, round %d: entry %d has %q, want %q", keep, round, i+1, l.Data, want)
 				}
 			}
 			next := keep + 2*uint64(round)

@@ -55,8 +55,14 @@ func TestStartWithAFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	filler := fillUp(t, dir)
-	if _, err := Open(cfg); err == nil || errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "is full: free some space") {
-		t.Errorf("opened: %v", err)
+	const advice = "is full: free some space"
+	switch _, err := Open(cfg); {
+	case err == nil:
+		t.Error("the node has opened on a full disk, want an error")
+	case errors.Is(err, ErrDamaged):
+		t.Errorf("got %v, want an error other than ErrDamaged", err)
+	case !strings.Contains(err.Error(), advice):
+		t.Errorf("got %v, want an error with %q", err, advice)
 	}
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)

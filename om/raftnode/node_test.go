@@ -105,8 +105,10 @@ func TestNoOldEntriesAreKept(t *testing.T) {
 	}
 	n := openOne(t, cfg)
 	defer closeNode(t, n)
-	if !hasVolume(t, n, "vol-0") || !hasVolume(t, n, "vol-1") {
-		t.Error("a volume is gone")
+	for _, name := range []string{"vol-0", "vol-1"} {
+		if !hasVolume(t, n, name) {
+			t.Errorf("volume %s is missing after the restart", name)
+		}
 	}
 }
 

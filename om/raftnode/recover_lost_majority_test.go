@@ -40,8 +40,20 @@ func TestRecoverFromTheSurvivor(t *testing.T) {
 		c.dirs["om2"], c.dirs["om3"] = filepath.Join(t.TempDir(), "om2"), filepath.Join(t.TempDir(), "om3")
 
 		at, err := Inspect(c.dirs["om1"])
-		if err != nil || at.ID != "om1" || at.Removed || at.Index < 50 || time.Since(at.Time).Abs() > time.Minute {
-			t.Fatalf("inspect: %+v, %v", at, err)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if at.ID != "om1" {
+			t.Fatalf("the id is %q, want om1", at.ID)
+		}
+		if at.Removed {
+			t.Fatal("the survivor counts as removed from its group")
+		}
+		if at.Index < 50 {
+			t.Fatalf("the log ends at entry %d, want at least 50", at.Index)
+		}
+		if age := time.Since(at.Time); age.Abs() > time.Minute {
+			t.Fatalf("the last entry is %v old, want at most a minute", age)
 		}
 		if err := Recover(c.dirs["om1"], time.Now()); err != nil {
 			t.Fatal(err)

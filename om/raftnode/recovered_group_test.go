@@ -36,8 +36,14 @@ func TestMessagesOfTheOldGroup(t *testing.T) {
 		mustPropose(t, recovered, createVolume("recovered"))
 		mustPropose(t, leader, createVolume("old"))
 		for _, n := range c.nodes {
-			if n == recovered && (hasVolume(t, n, "old") || !hasVolume(t, n, "recovered")) || n == leader && hasVolume(t, n, "recovered") {
-				t.Errorf("%s: the groups were mixed", n.cfg.ID)
+			if n == recovered && hasVolume(t, n, "old") {
+				t.Errorf("the recovered node %s has the volume of the old group", n.cfg.ID)
+			}
+			if n == recovered && !hasVolume(t, n, "recovered") {
+				t.Errorf("the recovered node %s lacks its own volume", n.cfg.ID)
+			}
+			if n == leader && hasVolume(t, n, "recovered") {
+				t.Errorf("the old leader %s has the volume of the recovered group", n.cfg.ID)
 			}
 		}
 	})

@@ -30,14 +30,20 @@ func TestARehearsalDoesTheSameAndChangesNothing(t *testing.T) {
 	req := keysToDelete(t, n)
 	before, sent := stateHash(t, n), proto.CloneOf(req)
 	rehearsed := n.rehearse(req)
-	if stateHash(t, n) != before || !proto.Equal(req, sent) {
-		t.Error("the rehearsal has changed the state or the request")
+	if after := stateHash(t, n); after != before {
+		t.Errorf("after the rehearsal, the hash of the state is %v, want %v", after, before)
+	}
+	if !proto.Equal(req, sent) {
+		t.Errorf("after the rehearsal, the request is %v, want %v", req, sent)
 	}
 	if got := mustPropose(t, n, req); !proto.Equal(got, rehearsed) {
 		t.Errorf("the response is %v, and was %v in the rehearsal", got, rehearsed)
 	}
-	if n.rehearse(commitKey("vol", "bkt", "k")) != nil || n.rehearse(ompb.New(&ompb.PruneResults{})) == nil {
-		t.Error("a PUT is rehearsed, or a batch of a background task is not")
+	if n.rehearse(commitKey("vol", "bkt", "k")) != nil {
+		t.Error("a PUT is rehearsed, although it is a small change")
+	}
+	if n.rehearse(ompb.New(&ompb.PruneResults{})) == nil {
+		t.Error("a batch of a background task is not rehearsed")
 	}
 }
 

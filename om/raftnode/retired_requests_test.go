@@ -39,8 +39,14 @@ func TestRetiredRequestHaltsWithoutAChange(t *testing.T) {
 		var failure error
 		f.failed = func(err error) { failure = err }
 		f.ApplyBatch(retiredEntry(t, 1, req))
-		if err := f.close(); err != nil || !errors.Is(failure, errRetired) || f.applied.get() != 0 {
-			t.Errorf("applied %d: %v, %v", f.applied.get(), failure, err)
+		if err := f.close(); err != nil {
+			t.Fatal(err)
+		}
+		if !errors.Is(failure, errRetired) {
+			t.Errorf("the node ends with %v, want %v", failure, errRetired)
+		}
+		if applied := f.applied.get(); applied != 0 {
+			t.Errorf("the applied index is %d, want 0", applied)
 		}
 	}
 }

@@ -33,8 +33,14 @@ func TestBusyOMsHaveACommonSum(t *testing.T) {
 			n.fsm.ApplyBatch(logs[at : at+batch])
 		}
 		sums, err := n.RowSums()
-		if err != nil || len(sums) != 2 || sums[0].Rows < sumInterval {
-			t.Fatal(sums, err)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(sums) != 2 {
+			t.Fatalf("got the sums %v, want two", sums)
+		}
+		if sums[0].Rows < sumInterval {
+			t.Fatalf("the first sum covers %d rows, want at least %d", sums[0].Rows, sumInterval)
 		}
 		common = append(common, sums[0])
 	}

@@ -168,7 +168,7 @@ func TestAnswersDuringAnExport(t *testing.T) {
 			t.Error(err)
 		}
 	case <-testContext(t).Done():
-		t.Error("no answer")
+		t.Error("the request was not answered before the timeout")
 	}
 	n.fsm.mu.Unlock()
 	exporting.Wait()

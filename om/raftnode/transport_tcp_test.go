@@ -91,7 +91,7 @@ func TestStreamWithKey(t *testing.T) {
 	}
 	defer silent.Close()
 	if _, err := open(bytes.Repeat([]byte{8}, 32)).Dial(server.advertise, time.Minute); err == nil {
-		t.Error("another key is taken")
+		t.Error("a peer with another admin key has connected, want an error")
 	}
 	peer, err := open(key).Dial(server.advertise, time.Minute)
 	if err != nil {
@@ -115,6 +115,6 @@ func TestStreamWithKey(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := server.Accept(); err == nil {
-		t.Error("accepts after Close")
+		t.Error("Accept succeeded after Close, want an error")
 	}
 }

@@ -91,9 +91,7 @@ func TestScrubFindsWhatTheNextStartWouldRefuse(t *testing.T) {
 func TestScrubDropsABadEntryThatWasApplied(t *testing.T) {
 	n, cfg := checkpointedNode(t)
 	harm(t, filepath.Join(cfg.Dir, "log/*.wal"), "recent")
-	if damage, err := n.Scrub(); err != nil || len(damage) != 1 || damage[0].Severity != ompb.Finding_NOTE {
-		t.Errorf("%v, %v", damage, err)
-	}
+	wantScrubNote(t, n)
 	closeNode(t, n)
 	closeNode(t, openOne(t, cfg))
 }
@@ -112,8 +110,26 @@ func TestStartAfterDamageOfSmallFiles(t *testing.T) {
 func wantScrubWarning(t *testing.T, n *Node) {
 	t.Helper()
 	damage, err := n.Scrub()
-	if err != nil || len(damage) == 0 || damage[len(damage)-1].Severity != ompb.Finding_WARNING {
-		t.Fatalf("want a warning: %v, %v", damage, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(damage) == 0 {
+		t.Fatal("the scrub finds nothing, want a warning")
+	}
+	if last := damage[len(damage)-1]; last.Severity != ompb.Finding_WARNING {
+		t.Fatalf("the last finding is %v, want a warning", last)
+	}
+}
+
+func wantScrubNote(t *testing.T, n *Node) {
+	t.Helper()
+	switch damage, err := n.Scrub(); {
+	case err != nil:
+		t.Error(err)
+	case len(damage) != 1:
+		t.Errorf("the scrub finds %v, want one finding", damage)
+	case damage[0].Severity != ompb.Finding_NOTE:
+		t.Errorf("the finding is %v, want a note", damage[0])
 	}
 }
 
@@ -151,9 +167,7 @@ func TestScrubFindsDamageAfterTheCheckpoint(t *testing.T) {
 func TestScrubRestoresDeletedVotes(t *testing.T) {
 	n, cfg := checkpointedNode(t)
 	harm(t, filepath.Join(cfg.Dir, "log/votes"), "remove")
-	if damage, err := n.Scrub(); err != nil || len(damage) != 1 || damage[0].Severity != ompb.Finding_NOTE {
-		t.Errorf("%v, %v", damage, err)
-	}
+	wantScrubNote(t, n)
 	closeNode(t, n)
 	closeNode(t, openOne(t, cfg))
 }

@@ -99,8 +99,15 @@ func TestVotesHaveTwoCopies(t *testing.T) {
 	}
 	for _, at := range []int64{0, voteCopy, 0} {
 		spoil(at)
-		if term, who, err := vote(t, dir); err != nil || term != 7 || who != "one" {
-			t.Errorf("the copy at %d is damaged: term %d, %q, %v", at, term, who, err)
+		term, who, err := vote(t, dir)
+		if err != nil {
+			t.Fatalf("the copy at %d is damaged: %v", at, err)
+		}
+		if term != 7 {
+			t.Errorf("the copy at %d is damaged: the term is %d, want 7", at, term)
+		}
+		if who != "one" {
+			t.Errorf("the copy at %d is damaged: the candidate is %q, want one", at, who)
 		}
 	}
 	spoil(0, voteCopy)
@@ -184,8 +191,15 @@ func TestUnreadableVoteIsWrittenAnew(t *testing.T) {
 		if now, err := os.ReadFile(path); err != nil || !bytes.Equal(now, whole) {
 			t.Errorf("the copy at %d was not written anew (%v)", bad, err)
 		}
-		if term, who, err := vote(t, dir); err != nil || term != 7 || who != "one" {
-			t.Errorf("the copy at %d can't be read: term %d, %q, %v", bad, term, who, err)
+		term, who, err := vote(t, dir)
+		if err != nil {
+			t.Fatalf("the copy at %d is unreadable: %v", bad, err)
+		}
+		if term != 7 {
+			t.Errorf("the copy at %d is unreadable: the term is %d, want 7", bad, term)
+		}
+		if who != "one" {
+			t.Errorf("the copy at %d is unreadable: the candidate is %q, want one", bad, who)
 		}
 	}
 }
@@ -205,8 +219,13 @@ func TestNoVoteWithoutAGoodCopy(t *testing.T) {
 		if err == nil || errors.Is(damage(err), ErrDamaged) {
 			t.Fatalf("unreadable at %d: %v", bad, err)
 		}
-		if text := err.Error(); strings.Contains(text, "\n") || !strings.Contains(text, path) || !strings.Contains(text, "another disk") {
-			t.Errorf("it does not say in a line what to do: %s", text)
+		if strings.Contains(err.Error(), "\n") {
+			t.Errorf("got %q, want an error of one line", err)
+		}
+		for _, want := range []string{path, "another disk"} {
+			if !strings.Contains(err.Error(), want) {
+				t.Errorf("got %v, want an error with %q", err, want)
+			}
 		}
 		if after, err := os.ReadFile(path); err != nil || !bytes.Equal(before, after) {
 			t.Errorf("refused, and changed all the same (%v)", err)

@@ -215,7 +215,7 @@ func TestNoRoomForAnotherCopy(t *testing.T) {
 	}
 }
 
-// fill makes disks full, or gives them room again.
+// fill makes disks full, or gives them free space again.
 func (s *shelf) fill(full bool, disks ...int) {
 	for _, n := range disks {
 		d := s.disk(n)

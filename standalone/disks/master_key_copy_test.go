@@ -29,8 +29,14 @@ func TestCopyOfMasterKeysDoesNotStaySilently(t *testing.T) {
 		err = DropMasterKeyCopy(folder, configured, zerolog.New(&log))
 		_, missing := folder.Stat(KeyCopy(SSEKey))
 		err = errors.Join(err, folder.Close())
-		if err != nil || (missing == nil) != c.stays || strings.Contains(log.String(), KeyCopy(SSEKey)) != c.stays {
-			t.Errorf("%s: %v, %v, and the log has %q", name, err, missing, log.String())
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		if stays := missing == nil; stays != c.stays {
+			t.Errorf("%s: the copy stays: %t, want %t (%v)", name, stays, c.stays, missing)
+		}
+		if strings.Contains(log.String(), KeyCopy(SSEKey)) != c.stays {
+			t.Errorf("%s: the log has %q, want it to name the copy: %t", name, log.String(), c.stays)
 		}
 	}
 }

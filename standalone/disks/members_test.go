@@ -69,8 +69,13 @@ func TestErasedDiskStaysRemoved(t *testing.T) {
 	s.stop()
 	s.must(os.RemoveAll(s.path(1)), os.Mkdir(s.path(1), 0o750))
 	s.starts()
-	if files, err := os.ReadDir(s.path(1)); len(files) > 0 || err != nil || !s.set.Status().Disks[3].Removed() {
-		t.Errorf("the folder has %v, %v; the status is %+v", files, err, s.set.Status())
+	files, err := os.ReadDir(s.path(1))
+	s.must(err)
+	if len(files) > 0 {
+		t.Errorf("the folder has %v, want it empty", files)
+	}
+	if folder := s.set.Status().Disks[3]; !folder.Removed() {
+		t.Errorf("the status of the folder is %+v, want that of a removed disk", folder)
 	}
 	s.must(s.set.Add(t.Context(), s.path(1), false))
 	s.want("++++")
@@ -105,7 +110,7 @@ func TestInterruptedAdd(t *testing.T) {
 	}
 }
 
-// Half of the disks are replaced by mistake. They are taken back, also after a recovery, unless they have gone on alone.
+// Half of the disks are replaced by mistake. They rejoin, also after a recovery, unless they have gone on alone.
 func TestReplacedDisksReturn(t *testing.T) {
 	s := newShelf(t, 6)
 	for disk := 4; disk <= 6; disk++ {

@@ -71,8 +71,11 @@ func TestRefusedStartChangesNothing(t *testing.T) {
 	}
 	before := files()
 	s.refuses("2 of 4 disks are missing")
-	if files() != before || !strings.Contains(before, "/log-") {
-		t.Error("the files have changed, or there is no journal")
+	if !strings.Contains(before, "/log-") {
+		t.Error("the two disks have no journal, so the test shows nothing")
+	}
+	if files() != before {
+		t.Error("the refused start has changed a label or a file of the journal")
 	}
 }
 
@@ -193,8 +196,14 @@ func TestDamagedKeyIsOutvoted(t *testing.T) {
 	damaged := s.read(s.path(1, SSEKey))
 	s.starts()
 	kept, _ := filepath.Glob(s.path(1, SSEKey+".outvoted-*"))
-	if got := s.read(s.path(1, SSEKey)); got != "the key\n" || len(kept) != 1 || s.read(kept[0]) != damaged {
-		t.Errorf("the key is %q, and %v were kept", got, kept)
+	if got, want := s.read(s.path(1, SSEKey)), "the key\n"; got != want {
+		t.Errorf("the key is %q, want %q", got, want)
+	}
+	if len(kept) != 1 {
+		t.Fatalf("%v were kept, want one file", kept)
+	}
+	if got := s.read(kept[0]); got != damaged {
+		t.Errorf("the kept file has %q, want %q", got, damaged)
 	}
 	s.stop()
 	s.write(s.path(1, SSEKey), "one")
@@ -296,8 +305,13 @@ func TestLostKeyHasNoVote(t *testing.T) {
 func TestFilesOfAnotherUserAreNoLostDisks(t *testing.T) {
 	s := newShelf(t, 2)
 	advice := s.set.explain(errors.Join(errNoJournal, os.ErrPermission)).Error()
-	if !strings.Contains(advice, "chown -R") || !strings.Contains(advice, s.path(2)) || strings.Contains(advice, "disk recover") {
-		t.Error(advice)
+	for _, want := range []string{"chown -R", s.path(2)} {
+		if !strings.Contains(advice, want) {
+			t.Errorf("the advice is %q, want one with %q", advice, want)
+		}
+	}
+	if strings.Contains(advice, "disk recover") {
+		t.Errorf("the advice is %q, want one without a recovery", advice)
 	}
 }
 

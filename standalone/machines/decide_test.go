@@ -17,7 +17,7 @@ func topologyOf(hosts string) (topology Topology) {
 	return topology
 }
 
-// answerOf parses "HOST LINE PROPERTY...". Members have their oms on a, b and c.
+// answerOf parses "HOST TOPOLOGY PROPERTY...". Members have their oms on a, b and c.
 func answerOf(text string) answer {
 	words := strings.Fields(text)
 	a := answer{from: Machine{Host: words[0], Port: 9000}}

@@ -41,6 +41,6 @@ func TestResumeSparesReplicas(t *testing.T) {
 	}
 	check(nil, c.FinishUnsent(ctx, &targets[0], waiting))
 	if spareReplicas(ctx, c) == nil {
-		t.Error("a failed change is sent again too")
+		t.Error("spareReplicas ignores failed changes, although those are sent again too")
 	}
 }

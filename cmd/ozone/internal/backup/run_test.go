@@ -57,6 +57,6 @@ func TestCopyOfAStoreIsNotBackedUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	if checkNoCopy(local) == nil {
-		t.Error("the copy is accepted")
+		t.Error("checkNoCopy accepts a store that is marked as a copy")
 	}
 }

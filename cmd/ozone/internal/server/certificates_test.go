@@ -53,7 +53,7 @@ func writeFile(t *testing.T, path string, content []byte) {
 	}
 }
 
-// Certificates in the places of MinIO turn on HTTPS, each for its host names.
+// Certificates at MinIO's paths turn on HTTPS, each for its host names.
 func TestCertificates(t *testing.T) {
 	home := t.TempDir()
 	dir := certsDir("", home)

@@ -122,11 +122,13 @@ func TestWebhookOfMinIO(t *testing.T) {
 			t.Fatal(m, err)
 		}
 	case <-time.After(time.Minute):
-		t.Fatal("no message")
+		t.Fatal("no event has arrived within a minute")
 	}
 	r := got.Records[0]
-	if got.EventName != "s3:ObjectCreated:Put" || got.Key != "bucket/in/a b.txt" || r.EventName != got.EventName || r.S3.Object.Key != "in%2Fa+b.txt" {
-		t.Errorf("%+v", got)
+	type names struct{ event, key, recordEvent, recordKey string }
+	want := names{"s3:ObjectCreated:Put", "bucket/in/a b.txt", "s3:ObjectCreated:Put", "in%2Fa+b.txt"}
+	if sent := (names{got.EventName, got.Key, r.EventName, r.S3.Object.Key}); sent != want {
+		t.Errorf("the event has %+v, want %+v", sent, want)
 	}
 	if r.S3.Object.ContentType != "text/x" || r.S3.Object.UserMetadata["X-Amz-Meta-Color"] != "red" {
 		t.Errorf("%+v", r.S3.Object)
@@ -163,8 +165,14 @@ func TestListingWithMetadata(t *testing.T) {
 					wantTags = tags
 				}
 				for info := range c.ListObjects(t.Context(), "bucket", o) {
-					if info.Err != nil || !maps.Equal(info.UserMetadata, wantMetadata) || !maps.Equal(info.UserTags, wantTags) {
-						t.Errorf("%s, %+v: %v %q %q", name, o, info.Err, info.UserMetadata, info.UserTags)
+					if info.Err != nil {
+						t.Fatalf("%s, %+v: %v", name, o, info.Err)
+					}
+					if !maps.Equal(info.UserMetadata, wantMetadata) {
+						t.Errorf("%s, %+v: the metadata are %q, want %q", name, o, info.UserMetadata, wantMetadata)
+					}
+					if !maps.Equal(info.UserTags, wantTags) {
+						t.Errorf("%s, %+v: the tags are %q, want %q", name, o, info.UserTags, wantTags)
 					}
 				}
 			}

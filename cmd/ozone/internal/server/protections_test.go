@@ -34,8 +34,15 @@ func TestDefaultSecrets(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if root, err := e.credentials(); err != nil || root.accessKey != "admin" || root.secretKey != "secret-password" {
-		t.Errorf("%+v, %v", root, err)
+	root, err := e.credentials()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if root.accessKey != "admin" {
+		t.Errorf("the access key is %q, want admin", root.accessKey)
+	}
+	if root.secretKey != "secret-password" {
+		t.Errorf("the secret key is %q, want secret-password", root.secretKey)
 	}
 	if set, err := e.settings(); err != nil || set["ozone.s3g.sse.keys"] != "k:AAAA" {
 		t.Errorf("%v, %v", set, err)

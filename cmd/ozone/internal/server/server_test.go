@@ -239,8 +239,13 @@ func TestAddressInUse(t *testing.T) {
 	s := &cli.Session{Environment: cli.Environment{Err: io.Discard}}
 	o := options{address: taken.Addr().String()}
 	_, err = start(t.Context(), s, testConfig(t), o, []string{t.TempDir()})
-	if ozerr.CodeOf(err) != "ADDRESS_IN_USE" || !strings.Contains(err.Error(), taken.Addr().String()) || !strings.Contains(err.Error(), "--address") {
-		t.Errorf("got %v", err)
+	if ozerr.CodeOf(err) != "ADDRESS_IN_USE" {
+		t.Fatalf("got %v, want ADDRESS_IN_USE", err)
+	}
+	for _, want := range []string{taken.Addr().String(), "--address"} {
+		if !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want an error with %q", err, want)
+		}
 	}
 }
 
