@@ -20,7 +20,7 @@ import (
 //	min N                        ozone.replication.min; only as the first command
 //	nodes N                      start datanodes until there are N
 //	silent NODE                  a minute passes, in which only the others send heartbeats
-//	full NODE                    it reports that it has no room
+//	full NODE                    it reports that it has no space
 //	report NODE CONTAINER BYTES  in its next heartbeats
 //	allocate REPLICATION [count=20] [without=NODE] [full=NODE] [avoid=CONTAINER]
 //	leased                       where the blocks of the last allocation are

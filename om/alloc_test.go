@@ -111,7 +111,7 @@ func TestBadReplicaClosesItsContainerAtOnce(t *testing.T) {
 	submit(t, s, report)
 	submit(t, s, report) // a second client, the same news
 	if st := containerInfo(t, s, l.Id.Container).State; st == dnpb.ContainerState_OPEN {
-		t.Error("still open after the answer")
+		t.Error("the container is still open after om has answered the report")
 	}
 	for _, n := range leaseBlocks(t, s, 50, "THREE") {
 		if n.Id.Container == l.Id.Container {

@@ -53,9 +53,17 @@ func TestStripesNarrow(t *testing.T) {
 	want := func(scheme string, nodes, least int, body bodySize, exclude ...string) {
 		t.Helper()
 		l, err := stripeLease(t, s, body, exclude...)
-		if err != nil || !strings.Contains(ompb.SchemeOf(l.Encoding).String(), scheme) || len(l.Replicas) != nodes ||
-			int(l.MinReplicas) != least {
-			t.Fatalf("%v, %v; want %s on %d datanodes", l, err, scheme, nodes)
+		if err != nil {
+			t.Fatalf("got %v, want a lease for %s", err, scheme)
+		}
+		if got := ompb.SchemeOf(l.Encoding).String(); !strings.Contains(got, scheme) {
+			t.Fatalf("got the scheme %s, want %s", got, scheme)
+		}
+		if len(l.Replicas) != nodes {
+			t.Fatalf("got %d datanodes, want %d", len(l.Replicas), nodes)
+		}
+		if int(l.MinReplicas) != least {
+			t.Fatalf("the lease needs %d acknowledgements, want %d", l.MinReplicas, least)
 		}
 	}
 	fill := func(nodes ...*fakeNode) {
@@ -150,8 +158,17 @@ func TestAnEncodedContainer(t *testing.T) {
 	key := submit(t, s, &ompb.Request{Op: &ompb.Request_GetKey{GetKey: &ompb.GetKey{Ref: ref, Key: "a"}}}).GetKey()
 	info := submit(t, s, &ompb.Request{Op: &ompb.Request_GetContainer{GetContainer: &ompb.GetContainer{Container: c.Id}}}).GetContainer()
 	where := key.Locations[c.Id]
-	if len(where.Nodes) != 4 || where.Encoding.GetData() != 2 || info.WantedScheme != "rs-2-2-1024k" || info.UsedBytes != 30 {
-		t.Fatalf("%v is on %v", info, where)
+	if len(where.Nodes) != 4 {
+		t.Fatalf("the container is on %v, want 4 datanodes", where.Nodes)
+	}
+	if got := where.Encoding.GetData(); got != 2 {
+		t.Fatalf("got %d data shards, want 2", got)
+	}
+	if info.WantedScheme != "rs-2-2-1024k" {
+		t.Fatalf("WantedScheme is %q, want rs-2-2-1024k", info.WantedScheme)
+	}
+	if info.UsedBytes != 30 {
+		t.Fatalf("got %d used bytes, want 30", info.UsedBytes)
 	}
 	for i, n := range where.Nodes {
 		if shard := nodeNamed(all, n.Id).beat.Shards[0].Shard & 0xff; shard != uint32(i) || info.Replicas[i].GetShard() != shard {
@@ -231,9 +248,13 @@ func TestFailedDisksAreNotFull(t *testing.T) {
 		t.Errorf("with two of three disks: %v, %v", l, err)
 	}
 	problems := fmt.Sprint(submit(t, s, ompb.New(&ompb.GetStatus{})).GetStatus().GetProblems())
-	if !strings.Contains(problems, "too few copies") || strings.Contains(problems, "cannot be stored") ||
-		strings.Contains(problems, "store-full") {
-		t.Errorf("the status: %s", problems)
+	if want := "too few copies"; !strings.Contains(problems, want) {
+		t.Errorf("got the problems %s, want one with %q", problems, want)
+	}
+	for _, unwanted := range []string{"cannot be stored", "store-full"} {
+		if strings.Contains(problems, unwanted) {
+			t.Errorf("got the problems %s, want none with %q", problems, unwanted)
+		}
 	}
 }
 

@@ -18,7 +18,7 @@ type aDisk struct{ free atomic.Uint64 }
 func (d *aDisk) space() (capacity, free uint64, err error) { return 100 << 30, d.free.Load(), nil }
 
 // An om whose disk is full refuses requests that make the state grow, and carries out those that
-// make it smaller. It accepts all requests again when there is room.
+// make it smaller. It accepts all requests again when there is space.
 func TestFullDiskOfOM(t *testing.T) {
 	cfg, _ := testConfig(t, t.TempDir())
 	var disk aDisk
@@ -114,7 +114,7 @@ func TestFullDiskOfOM(t *testing.T) {
 	disk.free.Store(1<<30 + 1) // slightly more than the reserve is not enough, or the status would flap
 	s.lookAtSpace()
 	if _, err := s.Submit(testContext(t), createVolume); !errors.Is(err, ozerr.DiskFull) {
-		t.Errorf("with a little room: %v", err)
+		t.Errorf("with a little space: %v", err)
 	}
 	disk.free.Store(2 << 30)
 	s.lookAtSpace()
@@ -138,7 +138,7 @@ func TestReserveOfASmallDisk(t *testing.T) {
 	}
 }
 
-// Leadership moves once, to an om with room. Meanwhile, clients get only errors that they can retry.
+// Leadership moves once, to an om with space. Meanwhile, clients get only errors that they can retry.
 func TestFullDiskMovesLeadership(t *testing.T) {
 	simnet.Run(t, func(t *testing.T) {
 		disks := map[string]*aDisk{}
@@ -175,7 +175,7 @@ func TestFullDiskMovesLeadership(t *testing.T) {
 			return answered && s != first
 		})
 		if first.space.handOver(time.Now()) {
-			t.Error("it would hand over again at once")
+			t.Error("the full om would transfer leadership again at once, want a pause")
 		}
 	})
 }

@@ -75,8 +75,11 @@ func TestFailOver(t *testing.T) {
 			}
 			_, err := s.Submit(testContext(t), allocate(1, "THREE"))
 			var e *ozerr.Error
-			if !errors.As(err, &e) || e.Code != ozerr.NotLeader || e.Detail != leader.cfg.ID+":9862" {
-				t.Errorf("%s answers %v, want NOT_LEADER with the address of %s", s.cfg.ID, err, leader.cfg.ID)
+			if !errors.As(err, &e) || e.Code != ozerr.NotLeader {
+				t.Fatalf("%s answers %v, want NOT_LEADER", s.cfg.ID, err)
+			}
+			if want := leader.cfg.ID + ":9862"; e.Detail != want {
+				t.Errorf("%s names the leader %q, want %q", s.cfg.ID, e.Detail, want)
 			}
 		}
 		beat() // the followers know the nodes by now

@@ -29,13 +29,13 @@ func (s *Server) leaseJob(ctx context.Context, t *leaderState, req *ompb.LeaseJo
 	if s.currentTerm() != t {
 		return nil, ozerr.New(ozerr.NotLeader, "leadership changed")
 	}
-	if paused, err := raftnode.Read(s.node, state.Paused); paused || err != nil { // a trial restore runs no jobs
+	if paused, err := raftnode.Read(s.node, state.Paused); paused || err != nil { // paused after a restore
 		return &ompb.Response{}, err
 	}
 	lease, err := t.jobs.Lease(time.Now(), req)
 	runsBackup := req.Job == ompb.BackupJob && lease.GetPeriodNs() > 0
 	if runsBackup && !s.backupNeeds().GetContinuous() {
-		// Record that a backup is expected, so that the status misses it even after a restart.
+		// Record that a backup is expected, so that the status reports its absence even after a restart.
 		// If this fails, the next renewal tries again.
 		_, _ = s.node.Change(ctx, ompb.New(&ompb.ExpectBackup{Continuous: true}))
 	}

@@ -59,8 +59,15 @@ func TestMissingObjects(t *testing.T) {
 		return slices.Equal(missingKeys(t, s), []string{"copy 1", "copy 2", "x"})
 	})
 	until(t, all, "the objects are counted", func() bool { return s.currentTerm().repair.MissingObjectCount() == 3 })
-	if o := listMissing(t, s)[0]; o.Volume != "s3u" || o.Bucket != "bucket" || o.Size != 10 || len(o.Nodes) > 0 {
-		t.Errorf("missing object %v", o)
+	first := listMissing(t, s)[0]
+	if got := first.Volume + "/" + first.Bucket; got != "s3u/bucket" {
+		t.Errorf("the missing object is in %s, want s3u/bucket", got)
+	}
+	if first.Size != 10 {
+		t.Errorf("the missing object has %d bytes, want 10", first.Size)
+	}
+	if len(first.Nodes) > 0 {
+		t.Errorf("the missing object may be on %v, want no datanode", first.Nodes)
 	}
 	if status, err := s.Status(testContext(t)); err != nil || status.Problems[0].Items[0] != "/s3v/bucket/copy 1" {
 		t.Errorf("the status has %v, %v", status, err)

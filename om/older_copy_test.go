@@ -93,7 +93,7 @@ func TestCopiesOfOneOMStartTogether(t *testing.T) {
 				t.Errorf("the copy ends with %q", err)
 			}
 		case <-testContext(t).Done():
-			t.Error("the copy goes on")
+			t.Error("the copy keeps running beside its original, want it to exit")
 		}
 		g.createVolume("late")
 		g.wantVolume("early")
@@ -122,7 +122,7 @@ func TestCopyOfAllMachines(t *testing.T) {
 				t.Errorf("the copy ends with %q", err)
 			}
 		case <-testContext(t).Done():
-			t.Error("the copy goes on")
+			t.Error("the copy keeps running beside its original, want it to exit")
 		}
 		g.createVolume("late")
 	})
@@ -143,7 +143,7 @@ func TestSecondOMWithOneID(t *testing.T) {
 				t.Errorf("it ends with %q", err)
 			}
 		case <-testContext(t).Done():
-			t.Error("the second om1 goes on")
+			t.Error("the second om1 keeps running beside its original, want it to exit")
 		}
 	})
 }

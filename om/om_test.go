@@ -95,15 +95,34 @@ func TestRegistration(t *testing.T) {
 		return submit(t, s, &ompb.Request{Op: &ompb.Request_ListNodes{ListNodes: &ompb.ListNodes{}}}).GetNodes().GetNodes()
 	}
 	got := list()
-	if len(got) != 2 || got[1].Node.Address != "elsewhere:9859" || got[1].Node.Rack != "/r2" || got[0].Health != "STALE" || got[0].LastHeartbeatNs != 0 {
-		t.Fatalf("after the restart: %v", got)
+	if len(got) != 2 {
+		t.Fatalf("after the restart: got %v, want 2 datanodes", got)
+	}
+	if got[1].Node.Address != "elsewhere:9859" {
+		t.Errorf("after the restart: got the address %q, want elsewhere:9859", got[1].Node.Address)
+	}
+	if got[1].Node.Rack != "/r2" {
+		t.Errorf("after the restart: got the rack %q, want /r2", got[1].Node.Rack)
+	}
+	if got[0].Health != "STALE" {
+		t.Errorf("after the restart: the datanode is %s, want STALE", got[0].Health)
+	}
+	if got[0].LastHeartbeatNs != 0 {
+		t.Errorf("after the restart: got a heartbeat at %d, want none", got[0].LastHeartbeatNs)
 	}
 	nodes[0].s = s
 	if response := nodes[0].heartbeat(); response.ClusterId != cluster || !response.Leader {
 		t.Errorf("response %v, cluster was %s", response, cluster)
 	}
-	if got = list(); got[0].Health != "HEALTHY" || got[0].Capacity != 10<<30 || got[0].Version != "test" {
-		t.Errorf("soft fields %v", got[0])
+	got = list()
+	if got[0].Health != "HEALTHY" {
+		t.Errorf("after a heartbeat: the datanode is %s, want HEALTHY", got[0].Health)
+	}
+	if got[0].Capacity != 10<<30 {
+		t.Errorf("after a heartbeat: got the capacity %d, want 10 GiB", got[0].Capacity)
+	}
+	if got[0].Version != "test" {
+		t.Errorf("after a heartbeat: got the version %q, want test", got[0].Version)
 	}
 	clk.advance(3 * time.Minute)
 	if got = list(); got[0].Health != "DEAD" || got[1].Health != "DEAD" {
@@ -166,8 +185,11 @@ func TestDeletedBlocksAreSwept(t *testing.T) {
 	})
 	for _, n := range nodes {
 		blocks := n.taken[0].GetDeleteBlocks().GetBlocks()
-		if len(n.taken) != 1 || len(blocks) != 1 || blocks[0].Local != ls[0].Id.Local {
-			t.Errorf("%s was ordered %v", n.beat.Node.Id, n.taken)
+		if len(n.taken) != 1 {
+			t.Errorf("%s got the orders %v, want one", n.beat.Node.Id, n.taken)
+		}
+		if len(blocks) != 1 || blocks[0].Local != ls[0].Id.Local {
+			t.Errorf("%s is to delete %v, want only %v", n.beat.Node.Id, blocks, ls[0].Id)
 		}
 	}
 	if deletedRows(t, s) != 1 {
@@ -253,8 +275,18 @@ func TestOverTheNetwork(t *testing.T) {
 	defer c.Close()
 	var roles ompb.Response
 	err := c.Call(testContext(t), "om.Submit", &ompb.Request{Op: &ompb.Request_GetRoles{GetRoles: &ompb.GetRoles{}}}, &roles)
-	if r := roles.GetRoles().GetRoles(); err != nil || len(r) != 1 || r[0].Role != "LEADER" || r[0].Address != s.RPCAddr() {
-		t.Errorf("roles %v, %v", r, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	oms := roles.GetRoles().GetRoles()
+	if len(oms) != 1 {
+		t.Fatalf("got the roles %v, want one", oms)
+	}
+	if oms[0].Role != "LEADER" {
+		t.Errorf("got the role %s, want LEADER", oms[0].Role)
+	}
+	if oms[0].Address != s.RPCAddr() {
+		t.Errorf("got the address %s, want %s", oms[0].Address, s.RPCAddr())
 	}
 	err = c.Call(testContext(t), "om.Submit", &ompb.Request{Op: &ompb.Request_GetVolume{GetVolume: &ompb.GetVolume{Volume: "none"}}}, &roles)
 	if !errors.Is(err, ozerr.VolumeNotFound) {
@@ -280,8 +312,14 @@ func TestOverTheNetwork(t *testing.T) {
 		}
 		body, err := io.ReadAll(resp.Body)
 		resp.Body.Close()
-		if err != nil || resp.StatusCode != http.StatusOK || !strings.Contains(string(body), p.want) {
-			t.Errorf("%s: %d, %v, without %q", p.path, resp.StatusCode, err, p.want)
+		if err != nil {
+			t.Fatalf("%s: %v", p.path, err)
+		}
+		if resp.StatusCode != http.StatusOK {
+			t.Errorf("%s: got the status %d, want 200", p.path, resp.StatusCode)
+		}
+		if !strings.Contains(string(body), p.want) {
+			t.Errorf("%s: got %.500q, want %q in it", p.path, body, p.want)
 		}
 		if p.path == "/" {
 			if strings.Contains(string(body), "<script>") {

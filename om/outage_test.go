@@ -110,7 +110,7 @@ func TestSurvivorAlone(t *testing.T) {
 		}
 		g.until("the clock is good", func() bool { return g.servers["om1"].member.Clocks.Good() })
 		if g.hasProblem("Clocks disagree", "") {
-			t.Error("there is no other clock")
+			t.Error("the status says that clocks disagree, although there is no other clock")
 		}
 	})
 }

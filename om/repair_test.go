@@ -79,14 +79,22 @@ func TestADeadDatanodeIsReplacedAndForgotten(t *testing.T) {
 	}
 	clk.advance(121 * time.Second)
 	if nodeInfo(t, s, victim).Replaced {
-		t.Error("it counts as replaced before its containers are copied")
+		t.Error("the datanode counts as replaced before its containers are copied")
 	}
 	until(t, rest, "three replicas without the dead datanode", func() bool {
 		return elsewhere(t, s, ids, victim) && nodeInfo(t, s, victim).Replaced
 	})
 	report := submit(t, s, &ompb.Request{Op: &ompb.Request_GetReplication{GetReplication: &ompb.GetReplication{}}}).GetReplication()
-	if !report.LeaderReady || !report.Running || report.ByHealth["UNDER_REPLICATED"] != 0 || report.ByHealth["MISSING"] != 0 {
-		t.Errorf("report %v", report)
+	if !report.LeaderReady {
+		t.Errorf("got the report %v, want a ready leader", report)
+	}
+	if !report.Running {
+		t.Errorf("got the report %v, want a running manager", report)
+	}
+	for _, health := range []string{"UNDER_REPLICATED", "MISSING"} {
+		if got := report.ByHealth[health]; got != 0 {
+			t.Errorf("%d containers are %s, want none", got, health)
+		}
 	}
 	clk.advance(repair.DefaultConfig().ForgetAfter)
 	until(t, rest, "the dead datanode is forgotten", func() bool { return nodeInfo(t, s, victim) == nil })
@@ -118,7 +126,7 @@ func TestDecommissionAndRecommission(t *testing.T) {
 	})
 	n := all[slices.IndexFunc(all, func(n *fakeNode) bool { return n.beat.Node.Id == leaver })]
 	if len(n.beat.Containers) == 0 {
-		t.Error("a decommissioned datanode keeps its copies until it is wanted again")
+		t.Error("the decommissioned datanode has no replicas, want them kept until it is in service again")
 	}
 	setNodeState(t, s, leaver, ompb.InService)
 	until(t, all, "what is too much is deleted", func() bool { return len(n.beat.Containers) == 0 })

@@ -52,8 +52,17 @@ func TestSecrets(t *testing.T) {
 	first := secretRequest("alice", get, "")
 	first.ClientId, first.Sequence = "c", 1
 	made := submit(t, s, first).GetUser()
-	if len(made.Secret) != 40 || made.Name != "alice" || !made.HasSecret || made.SealedSecret != nil {
-		t.Fatalf("made %d characters for %s", len(made.Secret), made.Name)
+	if len(made.Secret) != 40 {
+		t.Fatalf("the secret has %d characters, want 40", len(made.Secret))
+	}
+	if made.Name != "alice" {
+		t.Errorf("got the user %q, want alice", made.Name)
+	}
+	if !made.HasSecret {
+		t.Errorf("HasSecret of %s is false, want true", made.Name)
+	}
+	if made.SealedSecret != nil {
+		t.Errorf("got the sealed secret %x, want none", made.SealedSecret)
 	}
 	if again := submit(t, s, first).GetUser().Secret; again != made.Secret { // its response was lost
 		t.Error("a retry gets another secret")
@@ -63,7 +72,7 @@ func TestSecrets(t *testing.T) {
 		t.Error("a gateway gets another secret")
 	}
 	if other := submit(t, s, secretRequest("bob", get, "")).GetUser().Secret; other == made.Secret {
-		t.Error("two users, one secret")
+		t.Error("two users got the same secret, want different ones")
 	}
 	for _, bad := range []string{"", "7-chars", "with a space", "ümlautümlaut", strings.Repeat("x", 257)} {
 		wantError(t, s, secretRequest("alice", set, bad), ozerr.InvalidArgument)
@@ -73,8 +82,15 @@ func TestSecrets(t *testing.T) {
 		t.Errorf("set, but it is %q", got)
 	}
 	find := &ompb.Request{Op: &ompb.Request_FindUser{FindUser: &ompb.FindUser{Name: "alice"}}}
-	if u := submit(t, s, find).GetUser(); !u.HasSecret || u.Secret != "" || u.SealedSecret != nil {
-		t.Errorf("the answer has the user's secret: %v", u)
+	found := submit(t, s, find).GetUser()
+	if !found.HasSecret {
+		t.Errorf("FindUser returns %v, want HasSecret", found)
+	}
+	if found.Secret != "" {
+		t.Errorf("FindUser returns the secret %q, want none", found.Secret)
+	}
+	if found.SealedSecret != nil {
+		t.Errorf("FindUser returns the sealed secret %x, want none", found.SealedSecret)
 	}
 	submit(t, s, secretRequest("alice", revoke, ""))
 	wantError(t, s, secretRequest("alice", verify, ""), ozerr.UserNotFound)
@@ -88,8 +104,15 @@ func TestSecrets(t *testing.T) {
 	withKey := iamKey("AKIA1", "key-at-rest", nil)
 	withKey.GetChangeIam().IfVersion = submit(t, s, ompb.New(&ompb.GetIAM{})).GetIam().GetVersion()
 	submit(t, s, withKey)
-	if u := submit(t, s, secretRequest("AKIA1", verify, "")).GetUser(); u.Secret != "key-at-rest" || u.Name != "carol" || u.IamVersion == 0 {
-		t.Errorf("the IAM key is %v", u)
+	owner := submit(t, s, secretRequest("AKIA1", verify, "")).GetUser()
+	if owner.Secret != "key-at-rest" {
+		t.Errorf("the IAM key has the secret %q, want key-at-rest", owner.Secret)
+	}
+	if owner.Name != "carol" {
+		t.Errorf("the IAM key belongs to %q, want carol", owner.Name)
+	}
+	if owner.IamVersion == 0 {
+		t.Errorf("the IAM key is %v, want it with the version of IAM", owner)
 	}
 	wantError(t, s, iamKey("AKIA2", "", []byte("x")), ozerr.PermissionDenied)
 	closeServer(t, s)

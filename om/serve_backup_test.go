@@ -75,13 +75,13 @@ func TestFewDatanodesKeepBackups(t *testing.T) {
 	if ids := holders(); !slices.Equal(ids, []string{"dn1", "dn2", "dn3"}) {
 		t.Errorf("%v keep backups", ids)
 	}
-	// Datanodes without room leave it to the next ones.
+	// Datanodes without space leave it to the next ones.
 	nodes[0].beat.Disks[0].Remaining, nodes[2].beat.Disks[0].Failed = ombackup.MinFree-1, true
 	for _, n := range nodes {
 		n.heartbeat()
 	}
 	if ids := holders(); !slices.Equal(ids, []string{"dn2", "dn4", "dn5"}) {
-		t.Errorf("%v keep backups although dn1 and dn3 have no room", ids)
+		t.Errorf("%v keep backups although dn1 and dn3 have no space", ids)
 	}
 }
 

@@ -185,9 +185,9 @@ func TestOpenModeHasNoTokens(t *testing.T) {
 	defer closeServer(t, s)
 	n := newNode(t, s, "n1")
 	if response := n.heartbeat(); len(response.TokenKeys) > 0 {
-		t.Error("keys are distributed")
+		t.Errorf("a datanode gets %d token keys in open mode, want none", len(response.TokenKeys))
 	}
 	if got := submit(t, s, allocate(1, "ONE")).GetLeases(); len(got.Leases[0].Token) > 0 || got.TokenValidNs != 0 {
-		t.Error("a lease has a token")
+		t.Errorf("got the leases %v in open mode, want them without tokens", got)
 	}
 }

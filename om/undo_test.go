@@ -23,7 +23,7 @@ func forkBucket(source *ompb.BucketRef, name string) (*ompb.Request, *ompb.Bucke
 	return &ompb.Request{User: "u", Op: &ompb.Request_ForkBucket{ForkBucket: op}}, &ompb.BucketRef{Volume: source.Volume, Bucket: name}
 }
 
-// TestDeletionsMakeRoomInAFullStore: with the default window, the blocks of deleted objects stay while there is room.
+// TestDeletionsMakeRoomInAFullStore: with the default window, the blocks of deleted objects stay while there is space.
 // When there is none, those of a short-lived object are deleted, and the status says how to free the others.
 func TestDeletionsMakeRoomInAFullStore(t *testing.T) {
 	cfg, _ := testConfig(t, t.TempDir())
@@ -149,8 +149,11 @@ func TestMissingPastVersionsAreListedSeparately(t *testing.T) {
 	key := missingKeys(t, s)[0]
 	deleteKey(t, s, ref, key)
 	past := submit(t, s, &ompb.Request{Op: &ompb.Request_ListMissingObjects{ListMissingObjects: &ompb.ListMissingObjects{Past: true}}})
-	if list := past.GetMissingObjects().Objects; len(list) != 1 || list[0].Key != key || len(missingKeys(t, s)) != 7 {
-		t.Errorf("past versions %v, objects %q", list, missingKeys(t, s))
+	if list := past.GetMissingObjects().Objects; len(list) != 1 || list[0].Key != key {
+		t.Errorf("got the missing past versions %v, want only %q", list, key)
+	}
+	if got := missingKeys(t, s); len(got) != 7 {
+		t.Errorf("got the missing objects %q, want 7", got)
 	}
 }
 

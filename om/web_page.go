@@ -67,7 +67,7 @@ type page struct {
 	MoreContainers         bool
 	Health                 []pageHealth    // of the containers; only on the leader
 	Problems               []*ompb.Problem // of the cluster
-	Room                   uint64          // bytes of objects that still fit
+	FreeForObjects         uint64          // bytes of objects that still fit
 	Free, Used             uint64          // bytes, of all datanodes
 	MayFail                string          // in a sentence
 	HealthyNodes           int
@@ -117,7 +117,7 @@ func (s *Server) page(ctx context.Context) (*page, error) {
 	}
 	status := s.statusOrOutage(ctx)
 	p.Problems = status.Problems
-	p.Room = status.RoomBytes
+	p.FreeForObjects = status.RoomBytes
 	p.MayFail = status.Safety.GetSummary()
 	return p, err
 }

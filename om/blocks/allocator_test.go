@@ -39,7 +39,7 @@ func TestDatanodeFillsWhileAContainerIsCreated(t *testing.T) {
 	}
 }
 
-// healthyNodes returns datanodes with room, each on a machine of its own.
+// healthyNodes returns datanodes with space, each on a machine of its own.
 func healthyNodes(names ...string) (*fleet.View, *fleet.Registry) {
 	now := time.Now()
 	view := fleet.NewView(fleet.DefaultConfig(), func() time.Time { return now })
@@ -90,8 +90,14 @@ func TestEveryLeaseSurvivesALoss(t *testing.T) {
 							holders[n.Id] = true
 						}
 					}
-					if int(l.MinReplicas) <= needed || len(holders)-needed < min(parity, working-1) || leased[l.Id.Local] {
-						t.Errorf("%v gets %v", req, l)
+					if int(l.MinReplicas) <= needed {
+						t.Errorf("%v: got %d acknowledgements, want more than %d", req, l.MinReplicas, needed)
+					}
+					if got, want := len(holders)-needed, min(parity, working-1); got < want {
+						t.Errorf("%v: the lease %v survives %d losses, want %d", req, l, got, want)
+					}
+					if leased[l.Id.Local] {
+						t.Errorf("%v: got block %d again, want a new one", req, l.Id.Local)
 					}
 					leased[l.Id.Local] = true
 				}

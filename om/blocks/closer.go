@@ -75,7 +75,7 @@ func (c *closer) list() []*closingContainer {
 }
 
 // stillOpen returns the nodes whose replicas are not known to be closed. Dead nodes are left out
-// if not all members are dead, or if another living node holds the container (a dead node may have
+// if not all members of the replica set are dead, or if another living node holds the container (a dead node may have
 // returned under another id). A dead node gets its order when it returns.
 func (c *closer) stillOpen(cc *closingContainer) []string {
 	c.mu.Lock()

@@ -214,8 +214,8 @@ func (g *collector) replicasChanged(container uint64, added, removed []string) {
 	}
 }
 
-// reopen makes the confirmed deletions of a container pending again. A new member keeps blocks that still have a
-// row. The caller holds mu, and adds nodes to wait for.
+// reopen makes the confirmed deletions of a container pending again. A new member of the replica set keeps blocks that
+// still have a row. The caller holds mu, and adds nodes to wait for.
 func (g *collector) reopen(container uint64) {
 	g.confirmed = slices.DeleteFunc(g.confirmed, func(row *ompb.DeletedBlock) bool {
 		if row.GetId().GetContainer() != container {

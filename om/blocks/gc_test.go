@@ -199,9 +199,9 @@ func TestShortGrace(t *testing.T) {
 // Each case has one reason to delete nothing yet, although the grace period of the blocks is over.
 func TestNothingIsDeletedInDoubt(t *testing.T) {
 	later := time.Now().Add(2 * time.Hour)
-	for _, doubt := range []string{"none", "a new leader", "a reader"} {
+	for _, obstacle := range []string{"none", "a new leader", "a reader"} {
 		g, node, blocks := freed(t)
-		switch doubt {
+		switch obstacle {
 		case "a new leader":
 			g.readers.since = later.Add(-g.cfg.DeleteGrace + time.Second)
 		case "a reader":
@@ -210,8 +210,8 @@ func TestNothingIsDeletedInDoubt(t *testing.T) {
 			}
 		}
 		err := g.step(t.Context(), later, node.View)
-		if (g.backlog > 0) != (doubt == "none") {
-			t.Errorf("with the doubt %q, %d blocks are deleted: %v", doubt, g.backlog, err)
+		if (g.backlog > 0) != (obstacle == "none") {
+			t.Errorf("with the obstacle %q, %d blocks are deleted: %v", obstacle, g.backlog, err)
 		}
 	}
 }

@@ -20,7 +20,7 @@ func TestUnwritableLogStopsNoOtherDeletion(t *testing.T) {
 		reportedIn int // the first step in which om knows of the damage
 		wantLeft   int
 	}{
-		"the backlog has room":            {backlog: 10, wantLeft: 1},
+		"the backlog has space":           {backlog: 10, wantLeft: 1},
 		"the replica fills the backlog":   {backlog: 1},
 		"the shard fills the backlog":     {backlog: 1, shard: shard},
 		"a mixed order fills the backlog": {backlog: 3, reportedIn: 2},
@@ -52,9 +52,14 @@ func TestUnwritableLogStopsNoOtherDeletion(t *testing.T) {
 					}
 				}
 			}
-			if deleted != len(blocks) || g.backlog != c.wantLeft || g.orders.Count() != c.wantLeft {
-				t.Errorf("%d of %d blocks are deleted; %d rows and %d orders are left, want %d",
-					deleted, len(blocks), g.backlog, g.orders.Count(), c.wantLeft)
+			if deleted != len(blocks) {
+				t.Errorf("%d blocks are deleted, want %d", deleted, len(blocks))
+			}
+			if g.backlog != c.wantLeft {
+				t.Errorf("%d rows are left, want %d", g.backlog, c.wantLeft)
+			}
+			if got := g.orders.Count(); got != c.wantLeft {
+				t.Errorf("%d orders are left, want %d", got, c.wantLeft)
 			}
 		})
 	}

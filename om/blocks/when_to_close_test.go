@@ -26,22 +26,22 @@ func TestVeryManyTinyBlocksFillAContainer(t *testing.T) {
 func TestContainersCloseByDiskSizeAndDeadBytes(t *testing.T) {
 	const large = 4 << 20 // all sizes are in MiB
 	for name, c := range map[string]struct {
-		disk, room, live, dead, blocks uint64
+		disk, free, live, dead, blocks uint64
 		closes                         bool
 	}{
-		"a hundredth of the disk":       {1000, 900, 10, 0, 10, false},
-		"a fiftieth of the disk":        {1000, 900, 20, 0, 10, true},
-		"half dead on a small disk":     {1000, 900, 4, 4, 10, true},
-		"half dead on a large disk":     {large, large, 40, 40, 10, false},
-		"others have filled the disk":   {large, 100, 400, 40, 10, true},
-		"emptied":                       {large, large, 0, 40, 0, true},
-		"large blocks":                  {large, large, 4000, 10, 1000, false},
-		"small blocks outgrow the room": {large, large, 600, 0, 50_000, true},
+		"a hundredth of the disk":        {1000, 900, 10, 0, 10, false},
+		"a fiftieth of the disk":         {1000, 900, 20, 0, 10, true},
+		"half dead on a small disk":      {1000, 900, 4, 4, 10, true},
+		"half dead on a large disk":      {large, large, 40, 40, 10, false},
+		"others have filled the disk":    {large, 100, 400, 40, 10, true},
+		"emptied":                        {large, large, 0, 40, 0, true},
+		"large blocks":                   {large, large, 4000, 10, 1000, false},
+		"small blocks outgrow the space": {large, large, 600, 0, 50_000, true},
 	} {
 		cfg := DefaultConfig()
 		view, nodes := healthyNodes("a")
 		size := (c.live + c.dead) << 20
-		view.Heartbeat(&dnpb.Heartbeat{Node: view.Status("a").Node, Capacity: c.disk << 20, Remaining: c.room << 20,
+		view.Heartbeat(&dnpb.Heartbeat{Node: view.Status("a").Node, Capacity: c.disk << 20, Remaining: c.free << 20,
 			Containers: []*dnpb.ContainerReport{{
 				Id: 1, UsedBytes: c.live << 20, DeadBytes: c.dead << 20, FileBytes: size, DiskBytes: size, Blocks: c.blocks,
 			}}})

@@ -42,7 +42,7 @@ type Store interface {
 
 	// Mend logs corrections of rows.
 	Mend(context.Context, *ompb.Mend) error
-	// RepairContainer has the members of a container complete each other, in the background.
+	// RepairContainer has the datanodes of a container complete each other, in the background.
 	RepairContainer(id uint64)
 	// RepairBlock has a datanode replace its copy of a block, in the background.
 	RepairBlock(node string, id *commonpb.BlockID)

@@ -1,4 +1,4 @@
-// A page of om's blocks is compared with the lists of the container's members.
+// A page of om's blocks is compared with the lists of the container's datanodes.
 
 package check
 
@@ -20,7 +20,7 @@ import (
 type comparison struct {
 	*page
 	flawed  []flawedBlock
-	unknown []int // for each member, the number of its blocks that om does not list
+	unknown []int // for each datanode, the number of its blocks that om does not list
 }
 
 type flawedBlock struct {
@@ -144,7 +144,7 @@ func matches(stored *dnpb.StoredBlock, b block, e *commonpb.Encoding) bool {
 	return stored.Length == cellsLength(b, e)+trailerLength(b)
 }
 
-// list asks a member for its blocks of a page. The first request for a container also has its log inspected.
+// list asks a datanode for its blocks of a page. The first request for a container also has its log inspected.
 func (d *data) list(ctx context.Context, p *page, m *member, read bool) {
 	req := &dnpb.ListBlocksRequest{Container: p.id, Shard: m.shard, AfterLocal: p.after, Limit: pageSize}
 	req.Inspect = dnpb.ListBlocksRequest_FILE

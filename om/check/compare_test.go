@@ -23,7 +23,10 @@ func TestUnreadableIndexIsNoLostBlock(t *testing.T) {
 	p, m := &page{info: &ompb.ContainerInfo{Nodes: []string{"a"}}, nextLocal: 2}, &member{node: &commonpb.Node{Id: "a"}}
 	d.list(t.Context(), p, m, false)
 	flaws, err := d.compareBlock(t.Context(), p, []*member{m}, block{}, false)
-	if len(flaws) != 1 || flaws[0].kind != KindUnchecked || err != nil {
-		t.Errorf("%v, %v", flaws, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(flaws) != 1 || flaws[0].kind != KindUnchecked {
+		t.Errorf("got the flaws %v, want one of the kind %s", flaws, KindUnchecked)
 	}
 }

@@ -1,6 +1,6 @@
 // om's blocks are compared with the datanodes, a page of one container at a time.
 //
-// Invariant: a flaw counts only if om has listed the block as used, and the container with the same members, both
+// Invariant: a flaw counts only if om has listed the block as used, and the container with the same datanodes, both
 // before and after the datanode was asked. A block is durable before om lists it, and is removed from a datanode only
 // after om has freed it or has taken the datanode out of the container. So clients and om cause no false alarm.
 
@@ -30,7 +30,7 @@ type data struct {
 	silent  map[string]error // the datanodes that have not answered, and are not asked again
 	done    float64          // in the units of weight
 	open    map[flaw]*tally  // of the present container
-	buffers [][]byte         // one for each member
+	buffers [][]byte         // one for each datanode
 
 	completing bool // om was making the missing copies of the present container before the check asked for that
 }
@@ -40,7 +40,7 @@ type page struct {
 	id          uint64
 	after, last uint64              // local ids
 	info        *ompb.ContainerInfo // nil: om has blocks of it, but no row
-	nodes       []*commonpb.Node    // the members
+	nodes       []*commonpb.Node    // the members of the replica set
 	blocks      []block             // with freed ones
 	nextLocal   uint64              // om has not given out this local id
 }

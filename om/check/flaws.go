@@ -12,7 +12,7 @@ import (
 type flaw struct {
 	severity ompb.Finding_Severity
 	kind     string
-	node     string // "": the flaw is not one of a single member
+	node     string // "": the flaw is not one of a single datanode
 	text     string
 }
 

@@ -50,7 +50,7 @@ func (r *reading) fail(f flaw) {
 	}
 }
 
-// readBlock reads a block from members that list it correctly, and returns at most one flaw for each of them.
+// readBlock reads a block from datanodes that list it correctly, and returns at most one flaw for each of them.
 // unusable is the largest number of them that are damaged in the same unit.
 func (d *data) readBlock(ctx context.Context, b block, e *commonpb.Encoding, members []*member) (flaws []flaw,
 	unusable int, err error) {

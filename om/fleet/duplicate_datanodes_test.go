@@ -18,8 +18,11 @@ func TestCloneDoesNotTakeThePlaceOfARebootingDatanode(t *testing.T) {
 		return processes.Admit(hb, connection)
 	}
 	for range 1 + ProvenBeats {
-		if beat("original", 1) != nil || beat("clone", 2) == nil {
-			t.Fatal("the wrong process is admitted")
+		if err := beat("original", 1); err != nil {
+			t.Fatalf("the original gets %v, want it admitted", err)
+		}
+		if beat("clone", 2) == nil {
+			t.Fatal("the clone is admitted beside the original, want it refused")
 		}
 	}
 	close(connection)

@@ -41,8 +41,15 @@ func TestChangesOfDatanodesAreLoggedOnce(t *testing.T) {
 			w.observe(step.status, step.opState)
 		}
 		lines := strings.Count(out.String(), "\n")
-		if step.message == "" && lines > 0 || step.message != "" && (lines != 1 || !strings.Contains(out.String(), step.message)) {
-			t.Errorf("%v: want one line with %q, got %q", step.status, step.message, out.String())
+		wantLines := 1
+		if step.message == "" {
+			wantLines = 0
+		}
+		if lines != wantLines {
+			t.Errorf("%v: got the log %q, want %d lines", step.status, out.String(), wantLines)
+		}
+		if !strings.Contains(out.String(), step.message) {
+			t.Errorf("%v: got the log %q, want %q in it", step.status, out.String(), step.message)
 		}
 	}
 	want := map[string]int{"stale": 1, "dead": 1, "healthy": 1, "disk_failed": 1, "decommissioned": 1}

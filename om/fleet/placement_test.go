@@ -97,17 +97,17 @@ func TestChangedWakesWhenANodeBecomesHealthy(t *testing.T) {
 	ch := v.Changed()
 	v.Heartbeat(beat("a", 50))
 	if !closed(ch) {
-		t.Error("first heartbeat")
+		t.Error("the channel is open after a node's first heartbeat, want it closed")
 	}
 	ch = v.Changed()
 	v.Heartbeat(beat("a", 50))
 	if closed(ch) {
-		t.Error("healthy already")
+		t.Error("the channel is closed by the heartbeat of a healthy node, want it open")
 	}
 	c.advance(time.Minute)
 	v.Heartbeat(beat("a", 50))
 	if !closed(ch) {
-		t.Error("back from stale")
+		t.Error("the channel is open after a stale node has returned, want it closed")
 	}
 }
 
@@ -211,8 +211,14 @@ func TestChoosePrefersRoomButSparesNobody(t *testing.T) {
 		got[Choose(cs, 1, nil, rnd.IntN)[0].ID]++
 	}
 	// Better of two of three: 2/3, 1/3, 0.
-	if got["empty"] < 1800 || got["half"] < 800 || got["full"] != 0 {
-		t.Errorf("choices %v", got)
+	if got["empty"] < 1800 {
+		t.Errorf("the empty node was chosen %d times, want at least 1800", got["empty"])
+	}
+	if got["half"] < 800 {
+		t.Errorf("the half-full node was chosen %d times, want at least 800", got["half"])
+	}
+	if got["full"] != 0 {
+		t.Errorf("the full node was chosen %d times, want 0", got["full"])
 	}
 }
 
@@ -250,8 +256,8 @@ func TestLateHeartbeatsChangeNothing(t *testing.T) {
 	beat(6, 2)
 	now = now.Add(DefaultConfig().DeadAfter)
 	beat(6, 1)
-	if v.Health("dn1") != Dead {
-		t.Error("a late heartbeat is a sign of life")
+	if got := v.Health("dn1"); got != Dead {
+		t.Errorf("after a late heartbeat the node is %v, want %v", got, Dead)
 	}
 }
 

@@ -29,7 +29,7 @@ func TestUsableSpace(t *testing.T) {
 				Remaining: c.remaining, Disks: []*dnpb.Disk{{Device: 1 + i%c.fileSystems}}})
 		}
 		if got := new(Estimator).Usable(Policy{Scheme: c.scheme, Replicas: 3}, nil, nodes, minFree).Free; got > c.wants || got < c.wants*97/100 {
-			t.Errorf("%s: room for %d bytes, want %d", name, got, c.wants)
+			t.Errorf("%s: space for %d bytes, want %d", name, got, c.wants)
 		}
 	}
 }
@@ -58,13 +58,13 @@ func TestUsableSpaceOnUnequalMachinesIsWhatPlacementCanUse(t *testing.T) {
 		promised := new(Estimator).Usable(policy, cluster, nodes, 0).Free
 		stored := placeUntilFull(disks, scheme)
 		if promised > stored*11/10 || promised < stored*9/10 {
-			t.Errorf("%s: room for %d bytes, but %d fit", machines, promised, stored)
+			t.Errorf("%s: space for %d bytes, but %d fit", machines, promised, stored)
 		}
 		for i := range nodes {
 			nodes[i].Remaining = disks[i].Remaining
 		}
 		if left := new(Estimator).Usable(policy, cluster, nodes, 0).Free; left > 0 {
-			t.Errorf("%s: room for %d bytes in a full store", machines, left)
+			t.Errorf("%s: space for %d bytes in a full store", machines, left)
 		}
 	}
 }
@@ -74,15 +74,15 @@ func placeUntilFull(disks []Candidate, wanted ompb.Scheme) (stored uint64) {
 	replicas := ompb.Scheme{Data: 1, Parity: 2}
 	tolerance := ToleranceOf(BestDomains(disks, wanted), wanted.Parity)
 	for {
-		roomy := slices.DeleteFunc(slices.Clone(disks), func(d Candidate) bool { return d.Remaining == 0 })
-		scheme := Widest(roomy, wanted, tolerance)
+		withSpace := slices.DeleteFunc(slices.Clone(disks), func(d Candidate) bool { return d.Remaining == 0 })
+		scheme := Widest(withSpace, wanted, tolerance)
 		if scheme.Data == 0 {
-			scheme = Widest(roomy, replicas, Tolerance{Machines: 1})
+			scheme = Widest(withSpace, replicas, Tolerance{Machines: 1})
 		}
 		if scheme.Data == 0 {
 			return stored
 		}
-		for _, chosen := range SpreadOverEmptiest(roomy, scheme) {
+		for _, chosen := range SpreadOverEmptiest(withSpace, scheme) {
 			disks[slices.Index(disks, chosen)].Remaining--
 		}
 		stored += uint64(scheme.Data)

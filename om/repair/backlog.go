@@ -138,7 +138,8 @@ func isConversionDue(c *evaluation.Container, v evaluation.Verdict) bool {
 	return isWanted && !isEarly
 }
 
-// lostAndLeaving returns the members whose replica or shard is gone, and the others that are being decommissioned.
+// lostAndLeaving returns the members of the replica set whose replica or shard is gone, and the others that are being
+// decommissioned.
 func lostAndLeaving(c *evaluation.Container) (lost, leaving []string) {
 	for _, r := range c.Members() {
 		isDead := r.Node.Health == fleet.Dead && r.Node.State != ompb.InMaintenance

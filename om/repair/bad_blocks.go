@@ -26,7 +26,7 @@ type damage struct {
 	blocks map[replicaKey]map[uint64]bool // damaged blocks, by local id
 	count  int                            // of these blocks
 	checks map[uint64]*planner.Check
-	failed map[uint64]time.Time // when a write to a member of the container last failed
+	failed map[uint64]time.Time // when a write to a datanode of the container last failed
 }
 
 func newDamage() *damage {

@@ -221,9 +221,17 @@ func (c *cluster) setShards(r *ompb.SetContainerShards) {
 	e := r.Encoding
 	info, shards := c.change(r.Container), ompb.SchemeOf(e).Shards()
 	distinct := len(slices.Compact(slices.Sorted(slices.Values(r.Nodes))))
-	if !slices.Equal(r.Replaces, info.Nodes) || distinct != len(r.Nodes) ||
-		slices.Contains(r.Nodes, "") || (shards > 0 && shards != distinct) {
-		c.Fatalf("invalid request %v for %v", r, info)
+	if !slices.Equal(r.Replaces, info.Nodes) {
+		c.Fatalf("the request %v replaces %v, want %v", r, r.Replaces, info.Nodes)
+	}
+	if distinct != len(r.Nodes) {
+		c.Fatalf("the request %v has %d different nodes, want %d", r, distinct, len(r.Nodes))
+	}
+	if slices.Contains(r.Nodes, "") {
+		c.Fatalf("the request %v has a node without an id", r)
+	}
+	if shards > 0 && shards != distinct {
+		c.Fatalf("the request %v has %d nodes, want %d", r, distinct, shards)
 	}
 	info.Encoding, info.Nodes, info.Replication = e, r.Nodes, "THREE"
 	if c.margin(info.Id) < 0 {

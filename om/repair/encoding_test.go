@@ -43,8 +43,15 @@ func TestConversionThereAndBack(t *testing.T) {
 	}
 	c.pass(5 * time.Minute)
 	data := 10 * twelveBlocks.bytes()
-	if r := c.report().Encoding; r.Replicated.Containers != 10 || r.Replicated.DiskBytes != 3*data || c.log[1].Fenced {
-		t.Fatalf("without a scheme: %v", r)
+	replicated := c.report().Encoding.Replicated
+	if replicated.Containers != 10 {
+		t.Fatalf("without a scheme: got %d replicated containers, want 10", replicated.Containers)
+	}
+	if replicated.DiskBytes != 3*data {
+		t.Fatalf("without a scheme: got %d bytes on the disks, want %d", replicated.DiskBytes, 3*data)
+	}
+	if c.log[1].Fenced {
+		t.Fatalf("container 1 is fenced after five minutes, want it unfenced: %v", c.log[1])
 	}
 	c.setScheme(rs42)
 	if r := c.report().Encoding; r.Waiting.Bytes != data || r.WaitingFor["turn"] != 10 {
@@ -57,9 +64,23 @@ func TestConversionThereAndBack(t *testing.T) {
 	}
 	c.settle(rs42)
 	r := c.report().Encoding
-	if r.Encoded.Bytes != data || r.Encoded.DiskBytes != data*3/2 || r.SavedBytes < data*149/100 || r.ByScheme[rs42].Containers != 10 ||
-		r.Waiting.Containers+r.Degraded.Containers+r.Exposed+r.WithoutSpare > 0 || c.given["write_shard"] != 60 {
-		t.Errorf("encoded with %v: %v", c.given, r)
+	if r.Encoded.Bytes != data {
+		t.Errorf("got %d encoded bytes, want %d", r.Encoded.Bytes, data)
+	}
+	if want := data * 3 / 2; r.Encoded.DiskBytes != want {
+		t.Errorf("got %d bytes on the disks, want %d", r.Encoded.DiskBytes, want)
+	}
+	if want := data * 149 / 100; r.SavedBytes < want {
+		t.Errorf("got %d saved bytes, want at least %d", r.SavedBytes, want)
+	}
+	if got := r.ByScheme[rs42].Containers; got != 10 {
+		t.Errorf("got %d containers with %s, want 10", got, rs42)
+	}
+	if r.Waiting.Containers+r.Degraded.Containers+r.Exposed+r.WithoutSpare > 0 {
+		t.Errorf("got %v, want nothing waiting, degraded, exposed or without a spare datanode", r)
+	}
+	if got := c.given["write_shard"]; got != 60 {
+		t.Errorf("%d shards were written, want 60", got)
 	}
 	for _, scheme := range []string{rs22, "none", rs42} {
 		c.setScheme(scheme)
@@ -207,8 +228,14 @@ func TestEveryCombinationOfLostShards(t *testing.T) {
 			fault(c.member(1, bits.Len(lost)-1))
 			c.until("degraded", func() bool { return c.repl.Status().Encoding.Degraded.Containers == 1 })
 			c.until("rebuilt", func() bool { return c.report().Encoding.Encoded.Containers == 1 })
-			if c.margin(1) != 2 || c.given["write_shard"] != 2 || c.deletions() > 0 {
-				t.Errorf("%s %06b: %v\n%s", name, lost, c.given, c.describe())
+			if got := c.margin(1); got != 2 {
+				t.Errorf("%s %06b: got %d spare shards, want 2\n%s", name, lost, got, c.describe())
+			}
+			if got := c.given["write_shard"]; got != 2 {
+				t.Errorf("%s %06b: %d shards were written, want 2", name, lost, got)
+			}
+			if c.deletions() > 0 {
+				t.Errorf("%s %06b: got the orders %v, want no deletion", name, lost, c.given)
 			}
 		}
 	}
@@ -219,8 +246,15 @@ func TestALostShardWaitsForANewDisk(t *testing.T) {
 	c.setScheme("auto")
 	c.disks[0].power(false)
 	c.pass(time.Hour)
-	if r := c.report(); r.Encoding.WithoutSpare != 3 || r.ByHealth["UNDER_REPLICATED"] != 3 || len(c.given) > 0 {
-		t.Errorf("%v after the orders %v", r, c.given)
+	report := c.report()
+	if got := report.Encoding.WithoutSpare; got != 3 {
+		t.Errorf("got %d containers without a spare datanode, want 3", got)
+	}
+	if got := report.ByHealth["UNDER_REPLICATED"]; got != 3 {
+		t.Errorf("got %d under-replicated containers, want 3", got)
+	}
+	if len(c.given) > 0 {
+		t.Errorf("got the orders %v, want none", c.given)
 	}
 	c.addDisk("a")
 	c.settle(rs22)
@@ -239,7 +273,7 @@ func TestANodeReturnsWithOldShards(t *testing.T) {
 			c.free(1, 0xff)
 			c.pass(5 * time.Minute)
 		}
-		c.member(1, 1).power(false) // so its place is needed for another shard
+		c.member(1, 1).power(false) // so the returning datanode is needed for another shard
 		away.power(true)
 		c.settle(rs22)
 	}
@@ -288,9 +322,17 @@ func TestAnEmptyContainerNeedsNoShards(t *testing.T) {
 	c.free(1, twelveBlocks)
 	c.free(2, twelveBlocks)
 	c.pass(5 * time.Minute)
-	if r := c.report(); slices.ContainsFunc(c.disks, func(d *disk) bool { return d.used() > 0 }) ||
-		r.ByHealth["EMPTY"] != 1 || c.log[2] != nil || c.given["write_shard"] > 0 { // only the second is fenced
-		t.Error(c.describe())
+	if got := c.report().ByHealth["EMPTY"]; got != 1 {
+		t.Errorf("got %d empty containers, want only the one that is not fenced", got)
+	}
+	if slices.ContainsFunc(c.disks, func(d *disk) bool { return d.used() > 0 }) {
+		t.Errorf("a disk has data, want all empty\n%s", c.describe())
+	}
+	if c.log[2] != nil {
+		t.Errorf("the fenced container is %v, want it forgotten", c.log[2])
+	}
+	if got := c.given["write_shard"]; got > 0 {
+		t.Errorf("%d shards were written, want none", got)
 	}
 }
 
@@ -342,7 +384,7 @@ func TestASlowWriterCommitsLate(t *testing.T) {
 	}
 }
 
-// TestNarrowStripesAreWidenedOnce: a disk comes and goes. Without room to spare, nothing is widened or waits.
+// TestNarrowStripesAreWidenedOnce: a disk comes and goes. Without space to spare, nothing is widened or waits.
 func TestNarrowStripesAreWidenedOnce(t *testing.T) {
 	c := encoded(t, "aaaaa", rs32, 3)
 	c.setScheme("auto")
@@ -363,7 +405,7 @@ func TestNarrowStripesAreWidenedOnce(t *testing.T) {
 	}
 }
 
-// TestANewDiskInAFullStore: all disks must get room without a command, or no stripe could be written.
+// TestANewDiskInAFullStore: all disks must get space without a command, or no stripe could be written.
 func TestANewDiskInAFullStore(t *testing.T) {
 	c := encoded(t, "aaaaaa", rs42, 50)
 	size := c.disks[0].used()
@@ -372,12 +414,12 @@ func TestANewDiskInAFullStore(t *testing.T) {
 	}
 	c.pass(time.Minute)
 	c.addDisk("a").capacity = size
-	c.until("room on every disk", func() bool {
+	c.until("space on every disk", func() bool {
 		return !slices.ContainsFunc(c.disks, func(d *disk) bool { return d.used() > size*95/100 })
 	})
 }
 
-// A large disk has room for a replica of every container, but the other disks must share that room.
+// A large disk has space for a replica of every container, but the other disks must share that space.
 func TestALargeDiskInAFullStoreWithCopies(t *testing.T) {
 	c := encoded(t, "aaa", "none", 2)
 	size := c.disks[0].used()
@@ -387,7 +429,7 @@ func TestALargeDiskInAFullStoreWithCopies(t *testing.T) {
 	c.pass(time.Minute)
 	c.addDisk("a").capacity = 10 * size
 	c.pass(10 * time.Minute)
-	c.wantRoomOn(3)
+	c.wantSpaceOn(3)
 }
 
 // The balancer cannot move containers that lack a replica, so it has to try again when they are complete.
@@ -402,7 +444,7 @@ func TestNewDisksInAFullMirror(t *testing.T) {
 	c.addDisk("a").capacity = 10 * size
 	c.addDisk("a").capacity = 10 * size
 	c.pass(15 * time.Minute)
-	c.wantRoomOn(4)
+	c.wantSpaceOn(4)
 }
 
 func TestANewDiskBesideDisksThatOtherProgramsFill(t *testing.T) {
@@ -414,19 +456,19 @@ func TestANewDiskBesideDisksThatOtherProgramsFill(t *testing.T) {
 	c.pass(time.Minute)
 	c.addDisk("a").capacity = 21 * size
 	c.pass(20 * time.Minute)
-	c.wantRoomOn(5)
+	c.wantSpaceOn(5)
 }
 
-// wantRoomOn fails the test unless at least so many disks can take new blocks.
-func (c *cluster) wantRoomOn(disks int) {
+// wantSpaceOn fails the test unless at least so many disks can take new blocks.
+func (c *cluster) wantSpaceOn(disks int) {
 	c.Helper()
 	isFull := func(d *disk) bool { return d.used() > d.capacity*95/100 }
-	if roomy := slices.DeleteFunc(slices.Clone(c.disks), isFull); len(roomy) < disks {
-		c.Errorf("only %d disks have room\n%s", len(roomy), c.describe())
+	if withSpace := slices.DeleteFunc(slices.Clone(c.disks), isFull); len(withSpace) < disks {
+		c.Errorf("only %d disks have space\n%s", len(withSpace), c.describe())
 	}
 }
 
-// TestTheReplacementOfAFullDisk takes all its shards, although that leaves less room than new blocks would need.
+// TestTheReplacementOfAFullDisk takes all its shards, although that leaves less space than new blocks would need.
 func TestTheReplacementOfAFullDisk(t *testing.T) {
 	c := encoded(t, "aaaa", rs22, 10)
 	c.disks[0].power(false)
@@ -504,8 +546,20 @@ func TestDecommissioningMovesShards(t *testing.T) {
 	}
 	c.addDisk("g").heartbeat()
 	plan, err := c.repl.Report(&ompb.GetReplication{Plan: &ompb.Plan{}})
-	if err != nil || len(plan.Steps) != 3 || plan.Steps[0].What != "rebuild" || plan.Steps[0].Replaces != "dn00" || !c.repl.idle() {
-		t.Errorf("plan %v, %v", plan.GetSteps(), err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(plan.Steps) != 3 {
+		t.Fatalf("got the steps %v, want 3", plan.Steps)
+	}
+	if got := plan.Steps[0].What; got != "rebuild" {
+		t.Errorf("the first step is %q, want rebuild", got)
+	}
+	if got := plan.Steps[0].Replaces; got != "dn00" {
+		t.Errorf("the first step replaces %q, want dn00", got)
+	}
+	if !c.repl.idle() {
+		t.Errorf("the manager has work after a dry run, want it idle\n%s", c.describe())
 	}
 	c.settle(rs42)
 	if c.reg.State("dn00") != ompb.Decommissioned || len(leaver.shards) != 3 {

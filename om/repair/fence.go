@@ -28,12 +28,12 @@ func (s *survey) unchangedFor(info *ompb.ContainerInfo) time.Duration {
 	return s.earliest.Sub(time.Unix(0, info.ModifiedNs))
 }
 
-// earlyFence is how long a container that needs its fence waits for a dead member, which may only be rebooting.
-// A dead member that is being decommissioned is not expected to return.
+// earlyFence is how long a container that needs its fence waits for a dead datanode, which may only be rebooting.
+// A dead datanode that is being decommissioned is not expected to return.
 const earlyFence = 15 * time.Minute
 
-// onlyKeepsTheDead reports whether an empty container should be fenced early, so that a dead member can leave it. The
-// living members have no blocks, so the fence refuses only commits that nobody could read.
+// onlyKeepsTheDead reports whether an empty container should be fenced early, so that a dead member of the replica set
+// can leave it. The living members have no blocks, so the fence refuses only commits that nobody could read.
 func (s *survey) onlyKeepsTheDead(info *ompb.ContainerInfo, v evaluation.Verdict) bool {
 	isKnownEmpty := v.Health == evaluation.Empty && s.ready
 	awaitsFence := !info.Fenced && !info.Preserved
@@ -41,7 +41,7 @@ func (s *survey) onlyKeepsTheDead(info *ompb.ContainerInfo, v evaluation.Verdict
 		return false
 	}
 	hasDead := false
-	wait := s.cfg.Settle // a report of a living member may be late
+	wait := s.cfg.Settle // a report of a living datanode may be late
 	for _, id := range info.Nodes {
 		n := s.datanode(id)
 		if n.Health != fleet.Dead {
@@ -57,7 +57,7 @@ func (s *survey) onlyKeepsTheDead(info *ompb.ContainerInfo, v evaluation.Verdict
 
 // conversionNeedsFence reports whether a container should be fenced early, because too few datanodes can take its lost
 // shards, and only a conversion restores its redundancy. The stored objects then matter more than a running upload,
-// which fails at its commit. A member that may only be rebooting is no such reason.
+// which fails at its commit. A datanode that may only be rebooting is no such reason.
 func (s *survey) conversionNeedsFence(c *evaluation.Container, v evaluation.Verdict) bool {
 	if !v.NeedsFence || !s.cluster.LacksSpare(c, v) {
 		return false
@@ -70,8 +70,8 @@ func (s *survey) conversionNeedsFence(c *evaluation.Container, v evaluation.Verd
 	return !slices.ContainsFunc(c.Shards, mayReturnSoon) && s.unchangedFor(c.Info) >= s.cfg.Settle
 }
 
-// closeAndFence fences a container without waiting for its dead members to close it. They may only be cut off and still
-// take blocks, but the fence refuses the commits of those blocks.
+// closeAndFence fences a container without waiting for its dead datanodes to close it. They may only be cut off and
+// still take blocks, but the fence refuses the commits of those blocks.
 func (m *Manager) closeAndFence(ctx context.Context, container uint64) error {
 	closed := &ompb.SetContainerState{Container: container, State: dnpb.ContainerState_CLOSED}
 	if _, err := m.propose(ctx, ompb.New(closed)); err != nil {

@@ -30,9 +30,20 @@ func TestAnEmptyContainerIsForgotten(t *testing.T) {
 	away.power(true)
 	c.until("it is forgotten", func() bool { return c.log[id] == nil })
 	c.pass(time.Minute)
-	if away.replicas[id] != nil || c.repl.UnknownContainers() != 0 || c.log[kept] == nil ||
-		c.repl.damage.check(id) != nil || c.repl.resultCache.dirty[id] {
-		t.Error(c.describe())
+	if away.replicas[id] != nil {
+		t.Errorf("the returned datanode has its replica, want it erased\n%s", c.describe())
+	}
+	if got := c.repl.UnknownContainers(); got != 0 {
+		t.Errorf("got %d unknown containers, want none", got)
+	}
+	if c.log[kept] == nil {
+		t.Errorf("container %d is forgotten too, want it kept", kept)
+	}
+	if got := c.repl.damage.check(id); got != nil {
+		t.Errorf("the forgotten container has the check %+v, want none", got)
+	}
+	if c.repl.resultCache.dirty[id] {
+		t.Errorf("the forgotten container %d is dirty, want it out of the cache", id)
 	}
 }
 

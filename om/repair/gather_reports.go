@@ -129,7 +129,7 @@ func (s *survey) describeReplicated(c *evaluation.Container, listed func() bool)
 }
 
 // describeEncoded completes the description of an encoded container after addShards. Any whole replica of such a
-// container belongs to a conversion, and is not a member.
+// container belongs to a conversion, and is not a member of the replica set.
 func (s *survey) describeEncoded(c *evaluation.Container, listed func() bool) {
 	for _, id := range s.view.Holders(c.Info.Id) {
 		if _, registered := s.datanodes[id]; registered {
@@ -170,7 +170,8 @@ func (s *survey) addShards(c *evaluation.Container) {
 }
 
 // datanode returns the datanode with an id. An unregistered datanode counts as dead. Containers are read after the
-// snapshot of the datanodes, so a member may have registered since; the survey knows nothing about its replicas.
+// snapshot of the datanodes, so a member of the replica set may have registered since; the survey knows nothing about
+// its replicas.
 func (s *survey) datanode(id string) evaluation.Node {
 	if n, registered := s.datanodes[id]; registered {
 		return n

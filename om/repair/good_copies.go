@@ -1,10 +1,10 @@
 // This file determines which replicas and shards are known to hold every acknowledged block.
 //
-// Invariant: a block is acknowledged only when all members have it, or after its container has begun to close because
-// of a failed write (client.ensureRepair). So the members of a container are complete unless it is unconfirmed:
-// this leader has heard of a failed write, or the container was no longer open when the term began. That ends when
-// the container is closed and its members agree. Blocks that a datanode lost while it was down are detected when it
-// compares its containers with om's lists. A member that has lost blocks says nothing about the other members.
+// Invariant: a block is acknowledged only when all members of the replica set have it, or after its container has begun
+// to close because of a failed write (client.ensureRepair). So the members of a container are complete unless it is
+// unconfirmed: this leader has heard of a failed write, or the container was no longer open when the term began. That
+// ends when the container is closed and its members agree. Blocks that a datanode lost while it was down are detected
+// when it compares its containers with om's lists. A member that has lost blocks says nothing about the other members.
 
 package repair
 
@@ -72,8 +72,8 @@ func (m *Manager) newCopyCount(s *survey, fresh map[string]bool, leastAcks int) 
 	return n
 }
 
-// cleanCopies returns the copies of the containers whose members have agreed, and for which nothing has changed
-// since. others holds the containers that the caller must look up; nil means all containers.
+// cleanCopies returns the copies of the containers whose replicas or shards have agreed, and for which nothing has
+// changed since. others holds the containers that the caller must look up; nil means all containers.
 func (n *copyCount) cleanCopies() (groups []safety.Group, others map[uint64]bool, err error) {
 	n.assessing.Lock()
 	defer n.assessing.Unlock()
@@ -89,7 +89,8 @@ func (n *copyCount) cleanCopies() (groups []safety.Group, others map[uint64]bool
 		others[id] = true
 	}
 	for id, r := range cache.clean {
-		// If a member has not reported, look the container up, because none of its blocks may be in use any more.
+		// If a member of the replica set has not reported, look the container up, because none of its blocks may be in
+		// use any more.
 		away := slices.ContainsFunc(r.nodes, func(id string) bool { return !n.fresh[id] })
 		isWorthLookup := away && len(others) < maxLookups
 		if !r.agreed || isWorthLookup {
@@ -123,7 +124,7 @@ func (n *copyCount) copiesOf(c *evaluation.Container) (g safety.Group) {
 	for _, r := range members {
 		g.Copies = append(g.Copies, safety.Copy{Server: r.Node.ID, Condition: n.condition(c, r, complete)})
 	}
-	// Clients read only from members, but other holders may be the last source for a repair.
+	// Clients read only from members of the replica set, but other holders may be the last source for a repair.
 	for _, r := range c.Replicas {
 		if !r.Member {
 			g.Copies = append(g.Copies, safety.Copy{Server: r.Node.ID})
@@ -155,9 +156,10 @@ func (n *copyCount) condition(c *evaluation.Container, r evaluation.Replica, com
 	return safety.Good
 }
 
-// completeContents returns the content ids of the members that are known to hold every acknowledged block.
+// completeContents returns the content ids of the members of the replica set that are known to hold every acknowledged
+// block.
 func (n *copyCount) completeContents(c *evaluation.Container, members []evaluation.Replica) (complete []contentID) {
-	all := map[contentID]int{}       // how many members report each content
+	all := map[contentID]int{}       // how many replicas or shards report each content
 	witnesses := map[contentID]int{} // how many of those have lost no block
 	for _, r := range members {
 		if r.Verified {
@@ -185,7 +187,7 @@ func (n *copyCount) completeContents(c *evaluation.Container, members []evaluati
 	return complete
 }
 
-// hasLostNothing reports whether a member still has every block that it has acknowledged.
+// hasLostNothing reports whether a replica or shard still has every block that it has acknowledged.
 func (n *copyCount) hasLostNothing(c *evaluation.Container, r evaluation.Replica) bool {
 	if !n.compared[r.Node.ID] || r.Partial {
 		return false
@@ -193,7 +195,7 @@ func (n *copyCount) hasLostNothing(c *evaluation.Container, r evaluation.Replica
 	return r.Report.State != dnpb.ContainerState_UNHEALTHY && n.badBlocks[replicaKey{c.Info.Id, r.Node.ID}] == nil
 }
 
-// mayHaveMissed returns how many members can lack the same acknowledged block. Members also differ briefly
+// mayHaveMissed returns how many replicas or shards can lack the same acknowledged block. They also differ briefly
 // while they write or delete blocks, so unless the container is unconfirmed, only a lasting difference counts.
 func (n *copyCount) mayHaveMissed(c *evaluation.Container) int {
 	writeMayHaveFailed := n.lastRound.isUnconfirmed(c.Info) || n.failed[c.Info.Id]

@@ -88,8 +88,14 @@ func TestReplicaWithABadBlockDoesNotCount(t *testing.T) {
 	c := cleanReplicas(t)
 	c.repl.ReportBadBlock(c.member(1, 0).node.Id, &commonpb.BlockID{Container: 1, Local: 1})
 	waiting := c.goodCopies()
-	if err := c.repl.round(t.Context(), c.now); err != nil || waiting != 2 || c.goodCopies() != 2 {
-		t.Errorf("%d good copies before the repair, and %d during it; %v", waiting, c.goodCopies(), err)
+	if waiting != 2 {
+		t.Errorf("got %d good copies before the repair, want 2", waiting)
+	}
+	if err := c.repl.round(t.Context(), c.now); err != nil {
+		t.Fatal(err)
+	}
+	if got := c.goodCopies(); got != 2 {
+		t.Errorf("got %d good copies during the repair, want 2", got)
 	}
 	c.until("three good copies", func() bool { return c.goodCopies() == 3 })
 }

@@ -12,7 +12,7 @@ import (
 // plan is what a round is going to do. Making a plan changes nothing, so a dry run can show it.
 type plan struct {
 	planner.Result
-	stale []replicaKey // reports of bad blocks on datanodes that are no members
+	stale []replicaKey // reports of bad blocks on datanodes that are no members of the replica set
 }
 
 // plan returns the steps that follow from an assessment. bal is the running balancer, or nil. With unlimited, the plan
@@ -43,8 +43,8 @@ func (s *survey) plan(a *assessment, bal *balancer, unlimited bool) (*plan, erro
 }
 
 // dueDeletions returns the deletions of a finding that have waited long enough. Clients may still be reading an old
-// replica. Also, a member may only seem to be alive: if its disks have moved to a new datanode, the surplus replica is
-// really the member's replica.
+// replica. Also, a member of the replica set may only seem to be alive: if its disks have moved to a new datanode, the
+// surplus replica is really the member's replica.
 func (s *survey) dueDeletions(a *assessment, f planner.Finding) (due []evaluation.Action) {
 	for _, action := range f.Verdict.Actions {
 		deletes := action.Kind == evaluation.Delete || action.Kind == evaluation.Discard
@@ -56,7 +56,8 @@ func (s *survey) dueDeletions(a *assessment, f planner.Finding) (due []evaluatio
 	return due
 }
 
-// findDamage describes the members with bad blocks that can get an order now. stale lists the reports about others.
+// findDamage describes the replicas or shards with bad blocks that can get an order now. stale lists the reports about
+// others.
 func (s *survey) findDamage() (damage []planner.Damage, stale []replicaKey, _ error) {
 	bad := s.damage.noted()
 	for _, at := range inOrder(bad) {

@@ -226,9 +226,9 @@ func (m *Manager) Checking() (checking, fetching bool, err error) {
 	return checking, fetching, nil
 }
 
-// mayHold returns the datanodes that may bring back a replica or a shard of the container: members with a
-// failed disk or with shards that they have not reported yet, and dead datanodes that are members, have
-// reported a replica, or have not sent a full report to this om.
+// mayHold returns the datanodes that may bring back a replica or a shard of the container: members of the replica set
+// with a failed disk or with shards that they have not reported yet, and dead datanodes that are members, have reported
+// a replica, or have not sent a full report to this om.
 func (m *Manager) mayHold(info *ompb.ContainerInfo, s *survey) (ids []string) {
 	holders := m.view.Holders(info.Id)
 	for id, n := range s.datanodes {

@@ -1,6 +1,9 @@
 // Package repair keeps the replicas and shards of containers complete: it copies, repairs and removes them,
 // converts containers, moves them for the balancer, takes datanodes out of service, and lists missing
 // objects. It runs on the leader.
+//
+// Here and in the packages below, a member is always one of a container's replica set: a datanode that the container's
+// row names for a replica or a shard.
 package repair
 
 import (

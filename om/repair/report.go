@@ -117,7 +117,7 @@ func (t *tally) add(s *survey, c *evaluation.Container, v evaluation.Verdict) *s
 	return sh
 }
 
-// isAbandoned reports whether a container without objects stays CLOSING, because all its members are dead.
+// isAbandoned reports whether a container without objects stays CLOSING, because all its datanodes are dead.
 func isAbandoned(c *evaluation.Container) bool {
 	lives := func(r evaluation.Replica) bool { return r.Node.Health != fleet.Dead }
 	closesWithoutObjects := c.Info.State == dnpb.ContainerState_CLOSING && !c.Listed
@@ -171,7 +171,8 @@ func (m *Manager) LongestShortage() (longest time.Duration) {
 	return longest
 }
 
-// Replaced reports whether a datanode was dead in the last round, and no container with objects had it as a member.
+// Replaced reports whether a datanode was dead in the last round, and no container with objects had it as a member of
+// the replica set.
 func (m *Manager) Replaced(node string) bool {
 	last := m.last.Load()
 	isDeadAndUnneeded := last.dead[node] && last.needed[node] == 0

@@ -37,8 +37,15 @@ func TestCompleteStatus(t *testing.T) {
 		}
 		d.heartbeat()
 	}
-	if r, err := c.repl.CompleteStatus(); err != nil || !r.LeaderReady || r.ByHealth[string(evaluation.Healthy)] != 1 {
-		t.Errorf("after all have reported: %v, %v", r, err)
+	report, err := c.repl.CompleteStatus()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !report.LeaderReady {
+		t.Errorf("after all have reported: got %v, want a ready leader", report)
+	}
+	if got := report.ByHealth[string(evaluation.Healthy)]; got != 1 {
+		t.Errorf("after all have reported: got %d healthy containers, want 1", got)
 	}
 }
 

@@ -21,7 +21,7 @@ type assessment struct {
 	short       map[uint64]time.Time  // time since which a container has too few replicas or shards
 	surplus     map[heldKey]time.Time // time since which a replica or shard can be deleted
 	waiting     map[string]int        // containers that keep a node from going into maintenance
-	unconfirmed map[uint64]bool       // members may lack acknowledged blocks, see good_copies.go
+	unconfirmed map[uint64]bool       // replicas may lack acknowledged blocks, see good_copies.go
 	late        map[uint64]bool       // the regular check was due while something else was wrong
 	due         []uint64              // containers whose regular check begins now
 	fence       []uint64              // containers to fence
@@ -29,7 +29,7 @@ type assessment struct {
 	retired     []uint64              // forgotten containers that a datanode has brought back
 	unread      []uint64              // containers whose buckets have to be looked up
 	work        []planner.Finding
-	checked     map[uint64]bool // containers of work whose members are to be compared with om's list
+	checked     map[uint64]bool // containers of work whose replicas or shards are to be compared with om's list
 	forecast    planner.Forecast
 	offers      *planner.Offers // for the balancer
 	unknown     int             // reported containers that the metadata does not have
@@ -184,7 +184,7 @@ func (a *assessment) checks(s *survey, c evaluation.Container, v evaluation.Verd
 	readsBackup := pending != nil && pending.Backup != nil
 	isLost := c.Incomplete && v.Health == evaluation.Missing
 	if isLost && readsBackup {
-		return c.Info.State != dnpb.ContainerState_OPEN // a container stays CLOSING while all its members are dead
+		return c.Info.State != dnpb.ContainerState_OPEN // a container stays CLOSING while all its datanodes are dead
 	}
 	if c.Info.State < dnpb.ContainerState_CLOSED {
 		return false

@@ -22,7 +22,7 @@ func TestOnlyAnUrgentRepairTakesTheLastRoom(t *testing.T) {
 	}
 }
 
-// After the removal of a disk, the data need more room on the others than there is.
+// After the removal of a disk, the data need more space on the others than there is.
 func TestANarrowerSchemeLeavesRoomForUploads(t *testing.T) {
 	t.Parallel()
 	for machines, schemes := range map[string][2]string{"aaaa": {rs22, "none"}, "aaaaa": {rs32, rs22}} {

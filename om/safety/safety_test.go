@@ -128,8 +128,15 @@ func TestSeveralDisks(t *testing.T) {
 			Datanodes: []string{fmt.Sprint("dn", i)}, Works: i > 0, Votes: true, Journal: i < 3})
 	}
 	c.UseDisks(set)
-	if s := c.MayFail(); s.Store.Disks != 1 || !s.ShortMetadata || s.Unknown {
-		t.Error(s)
+	result := c.MayFail()
+	if result.Store.Disks != 1 {
+		t.Errorf("%d disks may fail, want 1", result.Store.Disks)
+	}
+	if !result.ShortMetadata {
+		t.Errorf("got %v, want the metadata to lack a copy", result)
+	}
+	if result.Unknown {
+		t.Errorf("got %v, want a known result", result)
 	}
 	wantAnswers(t, c, map[string]string{"/1 id3": "true [disk /1 disk /3]", "/1 /2": "false [disk /1 disk /2]",
 		"/3 /4 /5": "false [disk /3 disk /4 disk /5]", "om0": "false [om0]"})
@@ -169,16 +176,22 @@ func TestGatewaysThatAreNeeded(t *testing.T) {
 		answer, err := c.MayStop([]string{name})
 		return err == nil && answer.Ok
 	}
-	if !mayStop("a:1") || mayStop("host0") {
-		t.Error("one gateway may stop, but not the machine with both")
+	if !mayStop("a:1") {
+		t.Error("the stop of one of two gateways is refused, want it allowed")
+	}
+	if mayStop("host0") {
+		t.Error("the stop of the machine with both gateways is allowed, want it refused")
 	}
 	if mayStop("a:1", Server{ID: "backup", Kind: Backup, Condition: Good}) {
 		t.Error("a gateway may stop during a restore")
 	}
 	g.Announce(&ompb.AnnounceGateway{Name: "c:1", EncryptionKeys: []string{"k1:1", "retired:0"}})
 	g.Announce(&ompb.AnnounceGateway{Name: "d:1", EncryptionKeys: []string{"k2:2", "k1:1"}})
-	if !mayStop("c:1") || mayStop("d:1") {
-		t.Error("only the gateway that alone can read its new objects is needed")
+	if !mayStop("c:1") {
+		t.Error("the stop of a gateway whose new objects another can read is refused, want it allowed")
+	}
+	if mayStop("d:1") {
+		t.Error("the stop of the only gateway with the key k2 is allowed, want it refused")
 	}
 }
 
@@ -251,15 +264,15 @@ func TestWritesAcrossMachinesNeedTwoWithRoom(t *testing.T) {
 }
 
 func TestSummarySaysWhetherOneLossStopsUploads(t *testing.T) {
-	for roomy, want := range map[string]string{
+	for withSpace, want := range map[string]string{
 		"dn0 dn1": "1 disk can stop uploads.", "dn0 dn3 dn1 dn4": "1 machine can stop uploads.", "dn0 dn1 dn2": "",
 	} {
 		c := threeMachines()
-		c.Services = []Service{{Group: Group{GoodCopies(strings.Fields(roomy)), 2, 2}, AcrossMachines: true}}
+		c.Services = []Service{{Group: Group{GoodCopies(strings.Fields(withSpace)), 2, 2}, AcrossMachines: true}}
 		summary := c.MayFail().Summary
 		_, got, _ := strings.Cut(summary, " The loss of ")
 		if got != want {
-			t.Errorf("with room on %s: %s", roomy, summary)
+			t.Errorf("with space on %s: %s", withSpace, summary)
 		}
 	}
 }

@@ -80,8 +80,15 @@ func TestSlowDiskIsNamed(t *testing.T) {
 	slow := f.Datanodes[0].Disks[0]
 	slow.Path = "/shingled"
 	f.Gateways = append(f.Gateways, &ompb.AnnounceGateway{SlowDatanodes: []string{f.Datanodes[0].ID}})
-	if p := Assess(f).Problems; len(p) != 1 || p[0].Count != 1 || !strings.HasPrefix(p[0].Items[0], "/shingled") {
-		t.Errorf("one slow disk: %v", p)
+	found := Assess(f).Problems
+	if len(found) != 1 {
+		t.Fatalf("with one slow disk: got the problems %v, want one", found)
+	}
+	if found[0].Count != 1 {
+		t.Fatalf("got %d slow disks, want 1", found[0].Count)
+	}
+	if got := found[0].Items[0]; !strings.HasPrefix(got, "/shingled") {
+		t.Errorf("got the slow disk %q, want /shingled", got)
 	}
 }
 
@@ -155,7 +162,7 @@ func TestAssess(t *testing.T) {
 		"different rows":           {func(f *Facts) { f.OMs[1].Differs = "it has 3 rows" }, "The metadata servers have different metadata", "om2: it has 3 rows", true},
 		"damaged metadata":         {func(f *Facts) { f.OMs[1].Replaced = []string{"/data/damaged-1 (x)"} }, "Metadata was replaced", "om2: /data/damaged-1 (x)", false},
 		"old copy of the metadata": {func(f *Facts) { f.Datanodes[1].OldBackup = time.Hour }, "metadata has too few copies", "dn2 (2): its copy is 1h0m0s old", false},
-		"no room for copies": {func(f *Facts) {
+		"no space for copies": {func(f *Facts) {
 			f.Datanodes[0].Disks[0].Remaining, f.Datanodes[1].Disks[0].Remaining = 1000<<20, 1000<<20
 		}, "metadata has too few copies", "dn1 (1): no disk has 1.0 GiB free", false},
 		"recovered today":        {func(f *Facts) { f.Recovered = now.Add(-time.Hour) }, "metadata was restored or recovered", "", false},
@@ -176,7 +183,7 @@ func TestAssess(t *testing.T) {
 			f.Datanodes[0].Disks[0].Failed, f.OMs[1].Reachable, f.DisksNamed = true, false, true
 			f.Reported = []*ompb.Problem{{Severity: ompb.Problem_WARNING, Kind: "disks-lost", Title: "1 disk lost", Meaning: "m", Action: "a", Items: []string{"/disk2"}}}
 		}, "1 disk lost", "/disk2", false},
-		"room for two copies": {func(f *Facts) { f.OutOf["1"], f.OutOf["2"] = true, true }, "New objects get too few copies", "", false},
+		"space for two copies": {func(f *Facts) { f.OutOf["1"], f.OutOf["2"] = true, true }, "New objects get too few copies", "", false},
 		"nowhere to write": {func(f *Facts) {
 			for i := range f.Datanodes {
 				f.Datanodes[i].Remaining, f.Datanodes[i].Capacity = 7<<20, 35<<20
@@ -197,8 +204,17 @@ func TestAssess(t *testing.T) {
 				t.Fatalf("%d problems: %v", len(s.Problems), s.Problems)
 			}
 			p := s.Problems[0]
-			if !strings.Contains(p.Title, c.want) || !strings.Contains(strings.Join(p.Items, "\n"), c.item) || p.Meaning == "" || p.Action == "" {
-				t.Errorf("%v", p)
+			if !strings.Contains(p.Title, c.want) {
+				t.Errorf("got the title %q, want %q in it", p.Title, c.want)
+			}
+			if !strings.Contains(strings.Join(p.Items, "\n"), c.item) {
+				t.Errorf("got the items %q, want %q in them", p.Items, c.item)
+			}
+			if p.Meaning == "" {
+				t.Errorf("got %v, want it with a meaning", p)
+			}
+			if p.Action == "" {
+				t.Errorf("got %v, want it with an action", p)
 			}
 			if isError := p.Severity == ompb.Problem_ERROR; isError != c.error {
 				t.Errorf("severity %v", p.Severity)
@@ -227,7 +243,7 @@ func TestFullStoreSaysThatItIsFull(t *testing.T) {
 	}
 }
 
-// Up to three disks each hold a copy of every object, so only a fourth disk gives room.
+// Up to three disks each hold a copy of every object, so only a fourth disk gives space.
 func TestAdviceForAFullStoreCountsTheDisks(t *testing.T) {
 	for disks, want := range map[int]string{1: "three or more disks", 2: "two or more disks", 3: "Add disks,"} {
 		f := healthy()
@@ -336,8 +352,14 @@ func TestGrowthHistory(t *testing.T) {
 			h := g.Samples(100)
 			covered := time.Duration(h[len(h)-1].TimeNs - h[0].TimeNs)
 			want := min(time.Duration(i)*growthStep, growthMax)
-			if len(h) > 100 || covered > growthMax || covered < want*98/100 || uint64(i)-h[len(h)-1].UsedBytes > 100 {
-				t.Errorf("after %d: %d samples of %s", i, len(h), covered)
+			if len(h) > 100 {
+				t.Errorf("after %d: got %d samples, want at most 100", i, len(h))
+			}
+			if least := want * 98 / 100; covered < least || covered > growthMax {
+				t.Errorf("after %d: the samples cover %s, want %s to %s", i, covered, least, growthMax)
+			}
+			if lag := uint64(i) - h[len(h)-1].UsedBytes; lag > 100 {
+				t.Errorf("after %d: the last sample is %d steps old, want at most 100", i, lag)
 			}
 		}
 	}
@@ -408,9 +430,13 @@ func TestRunningDatanodesOutOfServiceAreNoted(t *testing.T) {
 	f.Left = map[string]bool{"1": true, "2": true}
 	f.Datanodes[0].Health = fleet.Dead
 	notes := OutOfService(f)
-	if len(notes) != 2 || !strings.HasSuffix(notes[0].Text, `recommission 2".`) ||
-		!strings.HasSuffix(notes[1].Text, `recommission 4".`) {
-		t.Errorf("%v, want notes about the datanodes 2 and 4", notes)
+	if len(notes) != 2 {
+		t.Fatalf("got %v, want notes about the datanodes 2 and 4", notes)
+	}
+	for i, want := range []string{`recommission 2".`, `recommission 4".`} {
+		if !strings.HasSuffix(notes[i].Text, want) {
+			t.Errorf("got the note %q, want it to end in %q", notes[i].Text, want)
+		}
 	}
 	f.DisksNamed = true
 	if notes := OutOfService(f); len(notes) != 1 || notes[0].Kind != "datanodes-in-maintenance" {

@@ -59,8 +59,8 @@ type Container struct {
 // after the fence.
 func (c *Container) OnlyListedBlocksCount() bool { return c.Info.Fenced || c.Fruitless }
 
-// AllMayLackBlocks reports whether equal contents of the members prove nothing, because one member may lack blocks and
-// none is known to be complete. Blocks that are already known to be missing do not count.
+// AllMayLackBlocks reports whether equal contents of the members of the replica set prove nothing, because one member
+// may lack blocks and none is known to be complete. Blocks that are already known to be missing do not count.
 func (c *Container) AllMayLackBlocks() bool {
 	partial := false
 	for _, r := range c.Members() {
@@ -72,7 +72,7 @@ func (c *Container) AllMayLackBlocks() bool {
 	return partial && !c.Lacks
 }
 
-// DomainsWithout returns the failure domains of all members but the dead ones and the given node.
+// DomainsWithout returns the failure domains of all members of the replica set but the dead ones and the given node.
 func (c *Container) DomainsWithout(node string) []fleet.FailureDomain {
 	domains := make([]fleet.FailureDomain, 0, len(c.Replicas)+len(c.Shards)+1) // callers add one
 	for _, r := range c.Replicas {

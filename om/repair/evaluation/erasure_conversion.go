@@ -201,7 +201,7 @@ func (j *evaluator) decoded() (nodes []string) {
 	return nodes
 }
 
-// Done reports whether a stray shard is ready to become a member.
+// Done reports whether a stray shard is ready to become a member of the replica set.
 func (sh Shard) Done() bool {
 	isIntact := sh.usable() && sh.Sound()
 	isFinished := sh.Compared && !sh.Busy
@@ -341,8 +341,9 @@ func (j *evaluator) replacesLeavingMember(stray Shard) bool {
 	return slices.ContainsFunc(j.Shards, isSameShard) && !slices.Contains(j.Info.Nodes, stray.Node.ID)
 }
 
-// isProvenComplete reports whether the members certainly have all blocks, with full redundancy. The shard on a node
-// that is being decommissioned counts, because the space of an old shard may be just what its move waits for.
+// isProvenComplete reports whether the members of the replica set certainly have all blocks, with full redundancy. The
+// shard on a node that is being decommissioned counts, because the space of an old shard may be just what its move
+// waits for.
 func (j *evaluator) isProvenComplete() bool {
 	if j.Health == Empty {
 		// Before the fence, a slow writer may still commit a block. For encoded containers, see dropEncoding.

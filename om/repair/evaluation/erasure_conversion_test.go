@@ -33,19 +33,19 @@ func orders(c Container, kind Kind) bool {
 
 func TestOneDoubtfulShardKeepsTheReplicas(t *testing.T) {
 	scheme := ompb.Scheme{Data: 2, Parity: 2}
-	for _, doubt := range []string{"", "uncompared", "stale", "dead", "unhealthy", "open"} {
+	for _, flaw := range []string{"", "uncompared", "stale", "dead", "unhealthy", "open"} {
 		shards := shardsOf(t, scheme)
-		if doubt != "uncompared" {
-			shards[3].Replica = parse(t, "shard3 closed "+doubt)
+		if flaw != "uncompared" {
+			shards[3].Replica = parse(t, "shard3 closed "+flaw)
 		}
-		shards[3].Compared = doubt != "uncompared"
+		shards[3].Compared = flaw != "uncompared"
 		before := closedContainer(t, "a closed", "b closed", "c closed")
 		before.Goal.Scheme, before.Strays = scheme, shards
 		after := closedContainer(t, "a closed extra")
 		after.Goal.Scheme, after.Info.Encoding, after.Shards = scheme, scheme.Encoding(), shards
 		switches, deletes := orders(before, Switch), orders(after, Delete)
-		if want := doubt == ""; switches != want || deletes != want {
-			t.Errorf("%q: switches to the shards: %v, deletes the replicas: %v", doubt, switches, deletes)
+		if want := flaw == ""; switches != want || deletes != want {
+			t.Errorf("%q: switches to the shards: %v, deletes the replicas: %v", flaw, switches, deletes)
 		}
 	}
 }
@@ -72,7 +72,11 @@ func TestAnEmptyContainerIsLeftToALivingDatanode(t *testing.T) {
 	for i, shard := range []string{"a dead", "b lacking", "c lacking", "d lacking"} {
 		empty.Shards[i].Replica = parse(t, shard)
 	}
-	if got := Evaluate(empty).Actions; len(got) != 1 || got[0].Kind != Switch || !slices.Equal(got[0].Nodes, []string{"b"}) {
-		t.Errorf("got %+v, want a switch to b", got)
+	actions := Evaluate(empty).Actions
+	if len(actions) != 1 || actions[0].Kind != Switch {
+		t.Fatalf("got %+v, want one switch", actions)
+	}
+	if got := actions[0].Nodes; !slices.Equal(got, []string{"b"}) {
+		t.Errorf("got a switch to %v, want one to b", got)
 	}
 }

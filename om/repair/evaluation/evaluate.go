@@ -118,8 +118,8 @@ func Evaluate(c Container) Verdict {
 
 func (j *evaluator) do(a Action) { j.Actions = append(j.Actions, a) }
 
-// countReplicas sorts the replicas and shards into members and others, compares the contents of the members, and fills
-// in the evaluator's counts.
+// countReplicas sorts the replicas and shards into members of the replica set and others, compares the contents of the
+// members, and fills in the evaluator's counts.
 func (j *evaluator) countReplicas() {
 	agree := true
 	compared := 0
@@ -163,8 +163,7 @@ func (j *evaluator) count(r Replica) {
 		if r.is(present, dead, unsure) { // a node in maintenance may be off, and is expected back
 			j.inMaintenance++
 		}
-	case !r.Node.inService():
-	// The node is leaving, so its replica has to be replaced.
+	case !r.Node.inService(): // the node is leaving, so its replica does not count
 	case r.is(present, unclosed, unsure):
 		j.present++
 		if j.isSound(r) {
@@ -192,8 +191,8 @@ func (j *evaluator) repairable(r Replica) bool {
 	return isWorthTrying && nodeStays
 }
 
-// evaluateOpen closes an open container if a member has lost it, because only closed containers can be repaired.
-// Package blocks handles containers that are closing.
+// evaluateOpen closes an open container if a member of the replica set has lost it, because only closed containers can
+// be repaired. Package blocks handles containers that are closing.
 func (j *evaluator) evaluateOpen() {
 	hasData := j.hasBlocks || j.Listed
 	seemsLost := false
@@ -310,7 +309,7 @@ type Kind int
 // The kinds of action.
 const (
 	// Copy the container to Node, or to a node of the caller's choice if Node is "". When the copy is
-	// complete, its node becomes a member in place of Replaces.
+	// complete, its node becomes a member of the replica set in place of Replaces.
 	Copy   Kind = iota + 1
 	Repair      // reconcile the replica or shard on Node with om's list of blocks
 	Close       // order Node to close its replica, or (Node "") close the container
@@ -349,7 +348,7 @@ type Verdict struct {
 	Health  Health // "" for an open container that is not Missing
 	Suspect bool   // something looks wrong, and is repaired once it is Settled
 	Actions []Action
-	Spare   int // how many more members can be lost
+	Spare   int // how many more replicas or shards can be lost
 
 	LostWhileOpen bool // the container has data and is not closed yet, and a member is dead or has lost blocks
 

@@ -59,7 +59,7 @@ func parse(t *testing.T, s string) Replica {
 		case "busy":
 			r.Busy = true
 		case "rack":
-			r.Node.Domain = place(value)
+			r.Node.Domain = parseDomain(value)
 		case "free":
 			r.Node.Free = n
 		default:
@@ -69,8 +69,8 @@ func parse(t *testing.T, s string) Replica {
 	return r
 }
 
-// place parses "rack" or "rack/machine".
-func place(s string) fleet.FailureDomain {
+// parseDomain parses "rack" or "rack/machine".
+func parseDomain(s string) fleet.FailureDomain {
 	rack, machine, _ := strings.Cut(s, "/")
 	return fleet.FailureDomain{Rack: rack, Machine: machine}
 }
@@ -84,7 +84,7 @@ func (a Action) String() string {
 		s += " for " + a.Replaces
 	}
 	if a.Safer {
-		s += " to a safer place"
+		s += " to a safer domain"
 	}
 	return s
 }
@@ -157,8 +157,8 @@ func TestEvaluate(t *testing.T) {
 		{name: "maintenance of all of one", replicas: "a closed entering", with: "one", health: UnderReplicated, actions: "copy"},
 		{name: "maintenance, minimum one", replicas: "a closed, b closed entering, c closed entering", with: "minimum=1", health: Healthy},
 		{name: "maintenance and a dead one", replicas: "a closed, b dead, c closed maintenance", health: UnderReplicated, actions: "copy for b"},
-		{name: "all in one rack", replicas: "a closed rack=r1, b closed rack=r1, c closed rack=r1", with: "racks=r1+r2", health: MisReplicated, actions: "copy to a safer place"},
-		{name: "two on one machine", replicas: "a closed rack=r/m, b closed rack=r/m, c closed rack=r/n", with: "racks=r/m+r/n+r/o", health: MisReplicated, actions: "copy to a safer place"},
+		{name: "all in one rack", replicas: "a closed rack=r1, b closed rack=r1, c closed rack=r1", with: "racks=r1+r2", health: MisReplicated, actions: "copy to a safer domain"},
+		{name: "two on one machine", replicas: "a closed rack=r/m, b closed rack=r/m, c closed rack=r/n", with: "racks=r/m+r/n+r/o", health: MisReplicated, actions: "copy to a safer domain"},
 		{name: "two on one of two machines", replicas: "a closed rack=r/m, b closed rack=r/m, c closed rack=r/n", with: "racks=r/m+r/n", health: Healthy},
 		{name: "all in the only rack", replicas: "a closed rack=r1, b closed rack=r1, c closed rack=r1", with: "racks=r1", health: Healthy},
 		{name: "empty", replicas: "a lacking, b lacking, c lacking", with: "unlisted", health: Empty},
@@ -208,7 +208,7 @@ func TestEvaluate(t *testing.T) {
 					c.Arriving = 1
 				case "racks":
 					for p := range strings.SplitSeq(value, "+") {
-						c.Domains = append(c.Domains, place(p))
+						c.Domains = append(c.Domains, parseDomain(p))
 					}
 				case "minimum":
 					_, _ = fmt.Sscan(value, &c.MaintenanceMinimum)

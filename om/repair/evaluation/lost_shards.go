@@ -57,7 +57,7 @@ func (c *Container) distinct(f func(Shard) bool) int {
 	return len(numbers)
 }
 
-// TakesShard reports whether a member can write its own shard again.
+// TakesShard reports whether a datanode can write its own shard again.
 func (sh Shard) TakesShard() bool { return sh.Node.Health == fleet.Healthy && !sh.Node.leaving() }
 
 // ShardsElsewhere returns how many shards must be on nodes in service while others are in maintenance. These shards
@@ -70,9 +70,7 @@ func (c *Container) ShardsElsewhere() int {
 // evaluateEncoded keeps the shards of a closed container complete.
 func (j *evaluator) evaluateEncoded() {
 	need := j.Scheme().Data
-	// A slow writer may still commit a block that om does not list, if enough shards have it.
-	mayGetCommit := !j.OnlyListedBlocksCount() && count(j.Shards, Shard.hasBlocks) >= need
-	if !j.Listed && !mayGetCommit {
+	if !j.Listed && !j.shardsMayGetCommit() {
 		j.Health = Empty
 		j.dropEncoding()
 		return
@@ -111,6 +109,12 @@ func (j *evaluator) evaluateEncoded() {
 	}
 }
 
+// shardsMayGetCommit reports whether a slow writer may still commit a block that om does not list, because enough
+// shards have blocks.
+func (j *evaluator) shardsMayGetCommit() bool {
+	return !j.OnlyListedBlocksCount() && count(j.Shards, Shard.hasBlocks) >= j.Scheme().Data
+}
+
 func (sh Shard) hasBlocks() bool { return sh.readable() && sh.Report.Blocks > 0 }
 
 // MayLeave reports whether a member of an empty container is being decommissioned, and is known to have no block. Such
@@ -121,7 +125,7 @@ func (sh Shard) MayLeave() bool {
 	return sh.Node.leaving() && isKnownEmpty
 }
 
-// closeShards closes the shards of members that were offline when the container was closed.
+// closeShards closes the shards of datanodes that were offline when the container was closed.
 func (j *evaluator) closeShards() {
 	for _, sh := range j.Shards {
 		if sh.is(unclosed) {
@@ -130,7 +134,7 @@ func (j *evaluator) closeShards() {
 	}
 }
 
-// complete reports whether the container is encoded, and each member has its shard and is healthy.
+// complete reports whether the container is encoded, and each member of the replica set has its shard and is healthy.
 func (j *evaluator) complete() bool {
 	return len(j.Shards) > 0 && count(j.Shards, Shard.Sound) == len(j.Shards)
 }
@@ -141,7 +145,8 @@ func (j *evaluator) exposed() bool {
 		j.Exposure(j.DomainsWithout("")) > j.LeastExposure
 }
 
-// shardsToRebuild returns the members whose shards are lost or damaged, or have to move to other nodes.
+// shardsToRebuild returns the members of the replica set whose shards are lost or damaged, or have to move to other
+// nodes.
 func (j *evaluator) shardsToRebuild() (list []Shard) {
 	elsewhere := count(j.Shards, func(sh Shard) bool { return sh.Node.inService() && sh.mayBeIntact() })
 	var inMaintenance []Shard
@@ -189,7 +194,7 @@ func (j *evaluator) rebuild(sh Shard) {
 	j.do(a)
 }
 
-// usable reports whether a stray shard can become a member after a reconciliation.
+// usable reports whether a stray shard can become a member of the replica set after a reconciliation.
 func (sh Shard) usable() bool {
 	isAvailable := sh.readable() && sh.Node.Works()
 	return isAvailable && !sh.RepairFailed

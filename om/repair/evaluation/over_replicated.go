@@ -9,7 +9,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 )
 
-// tidy removes surplus members if the others are sufficient.
+// tidy removes surplus members of the replica set if the others are sufficient.
 func (j *evaluator) tidy() {
 	if j.sound < j.Factor {
 		return
@@ -37,7 +37,7 @@ func (j *evaluator) tidy() {
 	j.removeSurplus()
 }
 
-// removeSurplus deletes replicas on nodes that are not members, if the members certainly hold all of
+// removeSurplus deletes replicas on nodes that are not members of the replica set, if the members certainly hold all of
 // their blocks. Replicas of preserved containers and those on nodes that leave service are kept.
 func (j *evaluator) removeSurplus() {
 	if j.Info.Preserved {
@@ -51,7 +51,7 @@ func (j *evaluator) removeSurplus() {
 	}
 }
 
-// covered reports whether each member is known to have all blocks that om lists, or has the same
+// covered reports whether each member of the replica set is known to have all blocks that om lists, or has the same
 // content as o.
 func (j *evaluator) covered(o Replica) bool {
 	for _, r := range j.members {
@@ -63,8 +63,8 @@ func (j *evaluator) covered(o Replica) bool {
 	return true
 }
 
-// surplus returns the member whose removal leaves the safest placement. In a tie, it picks the node with the least free
-// space.
+// surplus returns the member of the replica set whose removal leaves the safest placement. In a tie, it picks the node
+// with the least free space.
 func (j *evaluator) surplus() string {
 	var list []Replica
 	var domains []fleet.FailureDomain

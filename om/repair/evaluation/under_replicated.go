@@ -90,7 +90,7 @@ func (j *evaluator) missingReplicas() int {
 func (j *evaluator) need() int { return j.missingReplicas() - j.repairing - j.Arriving }
 
 // orderCopies orders n copies, to nodes that still have an old replica if possible, else to nodes of the
-// caller's choice. Each copy replaces the least useful member.
+// caller's choice. Each copy replaces the least useful member of the replica set.
 func (j *evaluator) orderCopies(n int) {
 	if j.sources == 0 {
 		return
@@ -131,7 +131,7 @@ func (j *evaluator) orderCopies(n int) {
 
 // repairMembers repairs replicas in place.
 func (j *evaluator) repairMembers() {
-	if j.sound >= j.Factor { // unsound members are removed instead of repaired
+	if j.sound >= j.Factor { // unsound replicas are removed instead of repaired
 		j.repairDiffering()
 		return
 	}
@@ -180,7 +180,7 @@ func (j *evaluator) needsVerification() bool {
 	return replacesOthers || len(j.Strays) > 0
 }
 
-// toCompare selects the members for compare.
+// toCompare selects the replicas or shards for compare.
 type toCompare struct {
 	unverified    bool // those that are not Verified
 	neverCompared bool // those that are not even Compared

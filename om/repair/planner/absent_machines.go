@@ -23,9 +23,10 @@ func findAbsentMachines(datanodes map[string]Datanode) map[fleet.FailureDomain]b
 	return absent
 }
 
-// barredMachines returns the machines that must not get a copy or shard of a container in place of a member. If that
-// member is in service on an absent machine, these are the machines that hold the container already. No machine is
-// barred if one more failed disk would lose the container, even after the orders that are running or planned.
+// barredMachines returns the machines that must not get a copy or shard of a container in place of a member of the
+// replica set. If that member is in service on an absent machine, these are the machines that hold the container
+// already. No machine is barred if one more failed disk would lose the container, even after the orders that are
+// running or planned.
 func (p *plan) barredMachines(c *evaluation.Container, member string) []fleet.FailureDomain {
 	if !p.isExpectedBack(member) || p.load.isUrgent(c) {
 		return nil

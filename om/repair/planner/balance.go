@@ -63,7 +63,7 @@ func (o *Offers) Add(c *evaluation.Container, v evaluation.Verdict) {
 	}
 }
 
-// utilization holds the utilization of the datanodes that take part in balancing.
+// utilization says how full the datanodes are that take part in balancing.
 type utilization struct {
 	share map[string]float64
 	size  map[string]float64 // the capacity without the reserve and the files of other programs
@@ -164,7 +164,7 @@ func (p *plan) balance(b *Balance) {
 
 // move plans to move a replica or a shard, and reports whether that is possible now.
 func (p *plan) move(c *evaluation.Container, from, to string) bool {
-	// The failure domain of one member depends on those of the others, so only one moves at a time.
+	// The failure domain of one replica or shard depends on those of the others, so only one moves at a time.
 	if len(p.load.additions(c.Info.Id)) > 0 {
 		return false
 	}

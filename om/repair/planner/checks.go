@@ -16,7 +16,7 @@ const checkShare = 0.25
 
 // Check is a comparison of a container's members with om's list of blocks. It can take several rounds.
 type Check struct {
-	Ordered map[string]bool // the members that have got their order
+	Ordered map[string]bool // the datanodes that have got their order
 	Urgent  bool            // a replica is known to be incomplete
 	Backup  *commonpb.Node  // a further source, if set
 }
@@ -26,7 +26,7 @@ type CheckSteps struct {
 	Container uint64
 	Check     *Check
 	Steps     []*Step
-	More      bool // other members have to wait
+	More      bool // other datanodes have to wait
 }
 
 // Damage is the bad blocks of one replica or shard.
@@ -50,9 +50,9 @@ func (p *plan) replaceBlocks(d Damage) {
 	}
 }
 
-// awaitsBackup reports whether a member's other repairs must let a check that reads from the backup go first. They all
-// share one retry delay, so the failing repair of a lost block would starve the only step that can restore the block.
-// The check may be nil.
+// awaitsBackup reports whether a datanode's other repairs must let a check that reads from the backup go first. They
+// all share one retry delay, so the failing repair of a lost block would starve the only step that can restore the
+// block. The check may be nil.
 func (check *Check) awaitsBackup(c *evaluation.Container, node string) bool {
 	if check == nil || check.Backup == nil {
 		return false
@@ -60,7 +60,7 @@ func (check *Check) awaitsBackup(c *evaluation.Container, node string) bool {
 	return !check.Ordered[node] && c.Info.State >= dnpb.ContainerState_CLOSED
 }
 
-// isBeyondRepair reports whether a member's log is damaged or gone as a whole, and has too few sources.
+// isBeyondRepair reports whether a datanode's log is damaged or gone as a whole, and has too few sources.
 func (p *plan) isBeyondRepair(c *evaluation.Container, node string) bool {
 	if len(p.sources(c, repairOf(c, node))) >= max(c.Scheme().Data, 1) {
 		return false
@@ -72,7 +72,7 @@ func (p *plan) isBeyondRepair(c *evaluation.Container, node string) bool {
 	})
 }
 
-// check plans the comparison of every member with om's list, as far as the limits allow. A single
+// check plans the comparison of every member of the replica set with om's list, as far as the limits allow. A single
 // replica is compared too, to remove blocks that were never committed.
 func (p *plan) check(c *evaluation.Container, check *Check) {
 	planned := CheckSteps{Container: c.Info.Id, Check: check}
@@ -108,7 +108,8 @@ func (p *plan) check(c *evaluation.Container, check *Check) {
 // to wait for other orders.
 //
 // Invariant: the container is fenced before the first order. Otherwise a writer could commit a block that only the dead
-// datanodes have after the new members were found complete, and the block would be deleted when those datanodes return.
+// datanodes have after the new replicas or shards were found complete, and the block would be deleted when those
+// datanodes return.
 func (p *plan) fetchAgain(c *evaluation.Container, check *Check) bool {
 	neverFenced := c.Info.Preserved && !c.Info.Fenced
 	if neverFenced || c.Arriving > 0 {

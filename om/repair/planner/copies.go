@@ -12,7 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// copy plans a further replica. If there is no datanode for it, a member whose repairs have failed is tried once more.
+// copy plans a further replica. If there is no datanode for it, a replica whose repairs have failed is tried once more.
 func (p *plan) copy(c *evaluation.Container, a evaluation.Action) {
 	if a.Node != "" {
 		p.write(c, a)
@@ -120,7 +120,7 @@ func (p *plan) newCopy(c *evaluation.Container, a evaluation.Action) *Step {
 	return s
 }
 
-// repairAgain plans another repair of a member whose repairs have failed.
+// repairAgain plans another repair of a replica whose repairs have failed.
 func (p *plan) repairAgain(c *evaluation.Container, node string) {
 	hasFailed := slices.ContainsFunc(c.Replicas, func(r evaluation.Replica) bool {
 		mayRetry := r.RepairFailed && r.Node.Works()
@@ -138,7 +138,7 @@ func (p *plan) repair(c *evaluation.Container, node string, locals []uint64) *St
 	return p.order(&Step{Action: a, Container: c.Info.Id, Sources: p.sources(c, a), Locals: locals})
 }
 
-// repairOf returns the repair of a member's replica or shard.
+// repairOf returns the repair of a datanode's replica or shard.
 func repairOf(c *evaluation.Container, node string) evaluation.Action {
 	a := evaluation.Action{Kind: evaluation.Repair, Node: node}
 	if c.Info.Encoding != nil {
@@ -148,7 +148,7 @@ func repairOf(c *evaluation.Container, node string) evaluation.Action {
 	return a
 }
 
-// allCopies returns all shards and replicas of a container, also those that are no members.
+// allCopies returns all shards and replicas of a container, also those that are no members of the replica set.
 func allCopies(c *evaluation.Container) []evaluation.Shard {
 	all := make([]evaluation.Shard, 0, len(c.Shards)+len(c.Strays)+len(c.Replicas))
 	all = append(append(all, c.Shards...), c.Strays...)
@@ -184,7 +184,7 @@ func (p *plan) sources(c *evaluation.Container, a evaluation.Action) (list []Sou
 }
 
 // isHandedOver reports whether a shard is on a decommissioned node, which may be switched off at any time, and a member
-// has a sound copy of that shard.
+// of the replica set has a sound copy of that shard.
 func isHandedOver(c *evaluation.Container, old evaluation.Shard) bool {
 	return old.Node.State == ompb.Decommissioned && slices.ContainsFunc(c.Shards, func(sh evaluation.Shard) bool {
 		isSameShardElsewhere := sh.ID() == old.ID() && sh.Node.ID != old.Node.ID

@@ -28,7 +28,7 @@ type Forecast struct {
 	Shortfalls []Shortfall
 
 	WithoutTarget map[uint64]bool // the containers whose new replica or shard no datanode may take, whatever its space
-	AwaitsMachine map[uint64]bool // those of them with a member on an absent machine
+	AwaitsMachine map[uint64]bool // those of them with a replica or shard on an absent machine
 }
 
 // Shortfall is how many bytes a datanode lacks.

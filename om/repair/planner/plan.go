@@ -16,7 +16,7 @@ type Finding struct {
 	Container evaluation.Container
 	Verdict   evaluation.Verdict
 	Deletions []evaluation.Action // those of the verdict whose grace period is over
-	Check     *Check              // compare every member with om's list; nil: not now
+	Check     *Check              // compare every replica or shard with om's list; nil: not now
 }
 
 // Request is the input of Plan, besides the cluster.
@@ -77,8 +77,8 @@ func (c *Cluster) Plan(r Request) Result {
 	return p.Result
 }
 
-// mostUrgentFirst orders findings by how many more members their containers can lose. Among equal ones the largest come
-// first, because small ones still fit into the gaps that those leave.
+// mostUrgentFirst orders findings by how many more replicas or shards their containers can lose. Among equal ones the
+// largest come first, because small ones still fit into the gaps that those leave.
 func mostUrgentFirst(findings []Finding) []*Finding {
 	sorted := make([]*Finding, len(findings))
 	sizes := make(map[*Finding]uint64, len(findings))

@@ -118,7 +118,7 @@ func (s *store) randomEvent() {
 // an absent machine are not rebuilt on machines that hold them already.
 func (s *store) incomplete() (list []*container) {
 	for _, c := range s.containers {
-		if !s.isComplete(c) && len(s.placesFor(c)) >= s.missing(c) {
+		if !s.isComplete(c) && len(s.targetsFor(c)) >= s.missing(c) {
 			list = append(list, c)
 		}
 	}
@@ -135,8 +135,8 @@ func (s *store) missing(c *container) int {
 	return missing
 }
 
-// placesFor returns the disks that can take a missing replica or shard of a container.
-func (s *store) placesFor(c *container) []*disk {
+// targetsFor returns the disks that can take a missing replica or shard of a container.
+func (s *store) targetsFor(c *container) []*disk {
 	holds := map[string]bool{}
 	awaitsMachine := false
 	for _, id := range c.nodes {
@@ -159,7 +159,7 @@ func (s *store) checkUnfinishedWork() {
 	}
 	// A removal fits or not as a whole, and this test cannot tell whether a conversion to fewer shards fits.
 	awaitsConversion := slices.ContainsFunc(s.containers, func(c *container) bool {
-		return s.isLeaving(c) && len(s.placesFor(c)) < s.missing(c)
+		return s.isLeaving(c) && len(s.targetsFor(c)) < s.missing(c)
 	})
 	if !awaitsConversion && s.fitEasily(unfinished) {
 		s.fail("work that fits has not finished")
@@ -195,12 +195,12 @@ func (s *store) fitEasily(containers []*container) bool {
 		spare[d] = int64(d.free()) - int64(d.capacity/divisor)
 	}
 	for _, c := range containers {
-		places := slices.DeleteFunc(s.placesFor(c), func(d *disk) bool { return s.wouldDependOn(c, d.machine) })
-		if len(places) < s.missing(c) {
+		targets := slices.DeleteFunc(s.targetsFor(c), func(d *disk) bool { return s.wouldDependOn(c, d.machine) })
+		if len(targets) < s.missing(c) {
 			return false
 		}
-		slices.SortStableFunc(places, func(a, b *disk) int { return cmp.Compare(spare[b], spare[a]) })
-		for _, d := range places[:s.missing(c)] {
+		slices.SortStableFunc(targets, func(a, b *disk) int { return cmp.Compare(spare[b], spare[a]) })
+		for _, d := range targets[:s.missing(c)] {
 			if spare[d] -= int64(c.size(c.scheme)); spare[d] < 0 {
 				return false
 			}

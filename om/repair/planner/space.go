@@ -68,8 +68,8 @@ type need int
 
 const (
 	improvement need = iota // the container is complete, and survives the loss of a machine if it can
-	repair                  // a member is lost, or the loss of one machine would destroy the container
-	removal                 // an operator takes a member out of the store
+	repair                  // a replica or shard is lost, or the loss of one machine would destroy the container
+	removal                 // an operator takes a datanode out of the store
 	urgent                  // one more failed disk would lose the container
 )
 
@@ -92,7 +92,7 @@ func (l *Load) needOf(c *evaluation.Container) need {
 }
 
 // isUrgent reports whether one more failed disk would lose a container, even after the orders that are running or
-// planned. A member that is being decommissioned protects the container as long as the member works.
+// planned. A member of the replica set that is being decommissioned protects the container as long as the member works.
 func (l *Load) isUrgent(c *evaluation.Container) bool {
 	rebuilds := l.rebuilds[c.Info.Id]
 	spare := evaluation.Evaluate(*c).Spare + l.Arriving(c.Info.Id) + len(rebuilds)
@@ -107,8 +107,8 @@ func (l *Load) isUrgent(c *evaluation.Container) bool {
 	return spare < 1
 }
 
-// dependsOnOneMachine reports whether the loss of one machine would destroy a container with members in these failure
-// domains.
+// dependsOnOneMachine reports whether the loss of one machine would destroy a container with replicas or shards in
+// these failure domains.
 func dependsOnOneMachine(c *evaluation.Container, domains []fleet.FailureDomain) bool {
 	if c.Info.Encoding != nil {
 		return fleet.ToleranceOf(domains, c.Scheme().Parity).Machines == 0

@@ -21,7 +21,7 @@ type Step struct {
 	Balances  bool     // the balancer has planned the step
 	Converts  bool     // Copy, Rebuild: the step is part of a conversion to another scheme
 	Fences    bool     // Copy, Rebuild: the container has to be fenced first
-	Before    []string // Switch: the members until now
+	Before    []string // Switch: the members of the replica set until now
 }
 
 // Source is a replica or a shard to read from.

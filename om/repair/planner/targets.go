@@ -63,8 +63,10 @@ func (p *plan) options(c *evaluation.Container, a evaluation.Action, why need) [
 		level := p.levelFor(n, bytes)
 		stop := p.Forecast.copyWork(why, n.ID).StopsAt()
 		isRefused := level > stop && !p.isTrial
-		isEligible := p.mayHold(c, n) && !slices.Contains(barred, n.Domain)
-		if isRefused || !isEligible {
+		if isRefused {
+			continue
+		}
+		if !p.mayHold(c, n) || slices.Contains(barred, n.Domain) {
 			continue
 		}
 		o, known := byDomain[n.Domain]
@@ -97,8 +99,8 @@ func oneIf(condition bool) int {
 	return 0
 }
 
-// isSafer reports whether a container gains from a member in another failure domain. A shard moves there, with the
-// given exposure. A replica is added, and a later round removes the one that is then of the least use.
+// isSafer reports whether a container gains from a replica or shard in another failure domain. A shard moves there,
+// with the given exposure. A replica is added, and a later round removes the one that is then of the least use.
 func isSafer(c *evaluation.Container, others []fleet.FailureDomain, to fleet.FailureDomain, exposure int) bool {
 	if c.Info.Encoding == nil {
 		return fleet.Safer(others, to)
@@ -154,7 +156,7 @@ func bytesOnDisk(r evaluation.Replica) uint64 {
 }
 
 // filled returns the nodes of a Switch with each "" replaced by a registered node, or nil if there are too few nodes.
-// It prefers nodes that can rebuild the shard. Any other node is later replaced like a failed member.
+// It prefers nodes that can rebuild the shard. Any other node is later replaced like a failed datanode.
 func (p *plan) filled(nodes []string) []string {
 	if !slices.Contains(nodes, "") {
 		return nodes
