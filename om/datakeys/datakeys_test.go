@@ -41,8 +41,14 @@ func TestPagesHaveEachKeyOfTheGatewaysAndFitIntoMessages(t *testing.T) {
 		}
 		from = page.Next
 	}
-	if len(found) != 2 || found["remote"] != each || found["ours"] != 2*each {
-		t.Errorf("the pages have these keys: %v, %v", found, tx.Err())
+	if len(found) != 2 {
+		t.Errorf("the pages have the keys %v, want two; error: %v", found, tx.Err())
+	}
+	if found["remote"] != each {
+		t.Errorf("uses of the remote key: got %v, want %v", found["remote"], each)
+	}
+	if found["ours"] != 2*each {
+		t.Errorf("uses of our key: got %v, want %v", found["ours"], 2*each)
 	}
 }
 

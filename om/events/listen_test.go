@@ -26,8 +26,17 @@ func TestRecent(t *testing.T) {
 		t.Error("the waiting client was not woken")
 	}
 	events, last, _ := r.since(added - 2)
-	if len(events) != 3 || events[0].Index != added-1 || events[2].Index != last || last != added+1 {
-		t.Errorf("%v up to %d", events, last)
+	if len(events) != 3 {
+		t.Fatalf("got %d events, want 3: %v", len(events), events)
+	}
+	if events[0].Index != added-1 {
+		t.Errorf("index of the first event: got %v, want %v", events[0].Index, added-1)
+	}
+	if events[2].Index != last {
+		t.Errorf("index of the third event: got %v, want %v", events[2].Index, last)
+	}
+	if last != added+1 {
+		t.Errorf("last index: got %v, want %v", last, added+1)
 	}
 	if events, _, _ := r.since(1); len(events) != maxRecent || events[0].Index != 12 {
 		t.Errorf("%d events, the first is %v", len(events), events[0])

@@ -65,8 +65,14 @@ func TestRecord(t *testing.T) {
 		"ObjectTagging:Put":          `"eventVersion":"2.3"`,
 	} {
 		got, err := json.Marshal(record(event, "k"))
-		if err != nil || !strings.Contains(string(got), want) || strings.Contains(string(got), `"size"`) != (event == "ObjectTagging:Put") {
-			t.Errorf("%s: %s %v", event, got, err)
+		if err != nil {
+			t.Fatalf("%s: %v", event, err)
+		}
+		if !strings.Contains(string(got), want) {
+			t.Errorf("%s: %s lacks %s", event, got, want)
+		}
+		if wantSize := event == "ObjectTagging:Put"; strings.Contains(string(got), `"size"`) != wantSize {
+			t.Errorf("%s: %s, want a size: %v", event, got, wantSize)
 		}
 	}
 }
@@ -111,7 +117,7 @@ func TestOpenRefuses(t *testing.T) {
 		}
 	}
 	if _, err := Open([]string{"a=file:/a", "a=file:/b"}, nil); err == nil {
-		t.Error("a target twice is taken")
+		t.Error("Open accepts two targets with the same name")
 	}
 	for _, spec := range []string{"a=webhook:http://user:secret@host:x/", "a=kafka://user:secret@host:x/topic", "a=amqp://user:secret@host/"} {
 		if _, err := Open([]string{spec}, nil); err == nil || strings.Contains(err.Error(), "secret") {
@@ -137,8 +143,14 @@ func TestWebhook(t *testing.T) {
 	if err := w.Send(testContext(t), []Record{record("ObjectCreated:Put", "a"), record("ObjectRemoved:Delete", "b")}); err != nil {
 		t.Fatal(err)
 	}
-	if len(got) != 2 || !strings.HasPrefix(got[0], `POST/hookapplication/jsonup {"Records":[{"eventVersion"`) || strings.Count(got[0], "eventName") != 1 {
-		t.Errorf("%q", got)
+	if len(got) != 2 {
+		t.Fatalf("got %d requests, want 2: %v", len(got), got)
+	}
+	if want := `POST/hookapplication/jsonup {"Records":[{"eventVersion"`; !strings.HasPrefix(got[0], want) {
+		t.Errorf("the first request is %q, want the prefix %q", got[0], want)
+	}
+	if n := strings.Count(got[0], "eventName"); n != 1 {
+		t.Errorf("the first request has %d events, want 1", n)
 	}
 	for _, status = range []int{302, 400, 500} {
 		if err := w.Send(testContext(t), []Record{record("ObjectCreated:Put", "a")}); err == nil {
@@ -211,7 +223,7 @@ func TestFile(t *testing.T) {
 		}
 	}
 	if err := target(t, "file:"+t.TempDir()).SendRaw(testContext(t), []byte("{}")); err == nil {
-		t.Error("a directory takes events")
+		t.Error("sending to a file target that is a directory succeeds")
 	}
 }
 
@@ -252,8 +264,17 @@ func TestNATS(t *testing.T) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.got) != 4 || len(s.conns) != 1 || !strings.HasPrefix(s.got[0], `ozone.events {"Records":[{`) || !strings.Contains(s.got[3], `"key":"b"`) {
-		t.Errorf("%d connections: %q", len(s.conns), s.got)
+	if len(s.got) != 4 {
+		t.Fatalf("got %d messages, want 4: %v", len(s.got), s.got)
+	}
+	if len(s.conns) != 1 {
+		t.Errorf("connections: got %v, want %v", len(s.conns), 1)
+	}
+	if want := `ozone.events {"Records":[{`; !strings.HasPrefix(s.got[0], want) {
+		t.Errorf("the first message is %q, want the prefix %q", s.got[0], want)
+	}
+	if want := `"key":"b"`; !strings.Contains(s.got[3], want) {
+		t.Errorf("the last message %q lacks %s", s.got[3], want)
 	}
 }
 

@@ -138,9 +138,17 @@ func TestBrokers(t *testing.T) {
 				}
 			}
 			got := b.await(3)
-			if len(got) != 3 || !strings.Contains(got[0], `"EventName":"s3:ObjectCreated:Put","Key":"bkt/a b"}`) ||
-				!strings.Contains(got[1], `"eventName":"ObjectRemoved:Delete"`) || !strings.HasSuffix(got[2], " {}") {
-				t.Errorf("%q", got)
+			if len(got) != 3 {
+				t.Fatalf("got %d messages, want 3: %v", len(got), got)
+			}
+			if want := `"EventName":"s3:ObjectCreated:Put","Key":"bkt/a b"}`; !strings.Contains(got[0], want) {
+				t.Errorf("the first message %q lacks %s", got[0], want)
+			}
+			if want := `"eventName":"ObjectRemoved:Delete"`; !strings.Contains(got[1], want) {
+				t.Errorf("the second message %q lacks %s", got[1], want)
+			}
+			if !strings.HasSuffix(got[2], " {}") {
+				t.Errorf("the message after the restart is %q, want the body {}", got[2])
 			}
 			bad := target(t, b.scheme+"://ozone:wrong-password@"+b.address+b.path)
 			if err := bad.SendRaw(testContext(t), []byte("{}")); err == nil || strings.Contains(err.Error(), "wrong-password") {

@@ -131,7 +131,7 @@ func (r *rig) churn(bucket string, n int) {
 // age makes all that has been written so far count as older than a day. No window ends, because the clock's earliest
 // possible time stays.
 func (r *rig) age() {
-	next := time.Now().Truncate(time.Second).Add(time.Second) // moments are whole seconds
+	next := time.Now().Truncate(time.Second).Add(time.Second) // points in time are whole seconds
 	time.Sleep(time.Until(next))
 	r.reading.Latest = next.Add(state.Guarded)
 }
@@ -165,16 +165,16 @@ func TestExpiryDistrustsTheClock(t *testing.T) {
 	r.wrong = false
 	r.wantPast("after a day", 0, 3)
 	if index, err := raftnode.Read(r.node, func(tx *table.Txn) uint64 { return state.IndexAt(tx, 1) }); index == 0 {
-		t.Errorf("the longer window needs its moments: %v", err)
+		t.Errorf("the longer window needs its points in time: %v", err)
 	}
 	r.reading = truetime.Certain(now.Add(100 * time.Hour))
 	r.wantPast("after four days", 0, 0)
 	if left, _ := raftnode.Read(r.node, func(tx *table.Txn) bool { return state.HasPointInTimeBefore(tx, math.MaxInt64) }); left {
-		t.Error("moments are left")
+		t.Error("points in time are left")
 	}
 	at := ompb.New(&ompb.ListKeys{Ref: ref("two"), At: &ompb.At{Point: &ompb.At_TimeNs{TimeNs: 1}}})
 	if err := r.read(at).Error; err.GetCode() != string(ozerr.HistoryExpired) {
-		t.Errorf("a time without moments: %v", err)
+		t.Errorf("a time without points in time: %v", err)
 	}
 	if where := r.Shortage(); where != "" {
 		t.Errorf("space is short on %s", where)
@@ -366,9 +366,14 @@ func TestOriginalsSurviveFullDisks(t *testing.T) {
 	}
 	op.At.Point = &ompb.At_Index{Index: index}
 	plan := r.read(ompb.New(op)).GetUndoPlan()
-	if len(plan.GetSteps()) != 3 || plan.Incomplete ||
-		slices.ContainsFunc(plan.Steps, func(s *ompb.UndoStep) bool { return s.Version.Generation > index }) {
-		t.Errorf("the undo: %v", plan)
+	if len(plan.GetSteps()) != 3 {
+		t.Fatalf("got %d steps of the undo, want 3: %v", len(plan.GetSteps()), plan.GetSteps())
+	}
+	if plan.Incomplete {
+		t.Errorf("the undo is incomplete: %v", plan)
+	}
+	if slices.ContainsFunc(plan.Steps, func(s *ompb.UndoStep) bool { return s.Version.Generation > index }) {
+		t.Errorf("the undo restores a version from after index %d: %v", index, plan)
 	}
 	r.reading, r.wrong = truetime.Certain(time.Now().Add(25*time.Hour)), true
 	r.wantPast("with a wrong clock", 3, 0)

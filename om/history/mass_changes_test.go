@@ -74,15 +74,15 @@ func TestForkExpires(t *testing.T) {
 		return r.read(ompb.New(&ompb.GetBucket{Ref: ref("fork")})).Error == nil
 	}
 	if !exists() {
-		t.Error("it is deleted too early")
+		t.Error("the fork is deleted too early")
 	}
 	r.reading, r.wrong = truetime.Certain(time.Now().Add(2*time.Hour)), true
 	if !exists() {
-		t.Error("it is deleted because of a wrong clock")
+		t.Error("the fork is deleted because of a wrong clock")
 	}
 	r.wrong = false
 	if exists() {
-		t.Error("it is not deleted")
+		t.Error("the expired fork is not deleted")
 	}
 	deleted := r.read(ompb.New(&ompb.ListDeletedBuckets{})).GetBuckets().GetBuckets()
 	r.change(ompb.New(&ompb.UndeleteBucket{Id: deleted[0].Id}))

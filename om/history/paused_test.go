@@ -54,7 +54,7 @@ func (r *rig) copyTables() *table.DB {
 	return db
 }
 
-// After the restore of an old backup, past versions, moments and forks stay until the store is resumed.
+// After the restore of an old backup, past versions, points in time and forks stay until the store is resumed.
 func TestNothingExpiresInAPausedStore(t *testing.T) {
 	r := newRig(t)
 	r.churn("one", 2)

@@ -67,7 +67,7 @@ func TestRenamesHideNoLoss(t *testing.T) {
 				r.work()
 			}
 			if !r.warns() {
-				t.Error("no warning")
+				t.Error("the loss causes no warning of a mass change")
 			}
 		})
 	}

@@ -54,7 +54,14 @@ func TestAgeGrowsWithoutRenewals(t *testing.T) {
 	}
 	// The next holder does not know yet how far the job is.
 	wantLease(t, b, 20, &ompb.LeaseJob{Holder: "b", Report: &ompb.JobReport{LateAfterNs: int64(time.Minute)}}, true)
-	if s := b.Status(start.Add(51 * time.Second))[0]; !s.Late || s.Running || s.Report.GetAgeNs() != 61e9 {
-		t.Errorf("after 51 seconds: %v", s)
+	s := b.Status(start.Add(51 * time.Second))[0]
+	if !s.Late {
+		t.Errorf("after 51 seconds, the job is not late: %v", s)
+	}
+	if s.Running {
+		t.Errorf("after 51 seconds, the job still runs: %v", s)
+	}
+	if age := time.Duration(s.Report.GetAgeNs()); age != 61*time.Second {
+		t.Errorf("the age is %v, want 61 seconds", age)
 	}
 }

@@ -48,8 +48,18 @@ func TestVersionRun(t *testing.T) {
 			rt.Fatalf("%d versions, want %d", len(got), len(want))
 		}
 		for i := range got {
-			if g, w := got[i], want[i]; g.info != w.info || g.only != w.only || g.newer != w.newer || !g.since.Equal(w.since) {
-				rt.Fatalf("version %d: %+v, want %+v", i, g, w)
+			g, w := got[i], want[i]
+			if g.info != w.info {
+				rt.Fatalf("version %d is %v, want %v", i, g.info, w.info)
+			}
+			if g.only != w.only {
+				rt.Fatalf("version %d is the only one: %v, want %v", i, g.only, w.only)
+			}
+			if g.newer != w.newer {
+				rt.Fatalf("version %d has %d newer ones, want %d", i, g.newer, w.newer)
+			}
+			if !g.since.Equal(w.since) {
+				rt.Fatalf("version %d is noncurrent since %v, want %v", i, g.since, w.since)
 			}
 		}
 	})

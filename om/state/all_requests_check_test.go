@@ -73,7 +73,7 @@ func sameForClients(a, b *ompb.KeyInfo) bool {
 		a.Retention.GetUntilNs() == b.Retention.GetUntilNs()
 }
 
-// checkVersions checks that a key has exactly the expected versions, and passes on what is known about their places.
+// checkVersions checks that a key has exactly the expected versions, and passes on what is known about their order.
 func (t *trial) checkVersions(want *expectedBucket, got *bucketView, key string) {
 	expected := map[string]*seenVersion{}
 	for _, v := range want.versions[key] {
@@ -210,9 +210,14 @@ func (t *trial) checkStates(want *expectedBucket, before, got *bucketView) {
 			if v == nil && (wanted == nil || t.mayBePurged(want.purge, s, key)) {
 				continue
 			}
-			if v == nil || wanted == nil || !sameContent(v, wanted) ||
-				(s.snapshot != nil && !maps.Equal(v.Meta.GetTags(), wanted.Meta.GetTags())) {
+			if v == nil || wanted == nil {
 				t.Fatalf("the state %s of %s shows\n%v, want\n%v", name, want.name, v, wanted)
+			}
+			if !sameContent(v, wanted) {
+				t.Fatalf("the state %s of %s has other content:\n%v, want\n%v", name, want.name, v, wanted)
+			}
+			if s.snapshot != nil && !maps.Equal(v.Meta.GetTags(), wanted.Meta.GetTags()) {
+				t.Fatalf("the snapshot %s of %s has other tags:\n%v, want\n%v", name, want.name, v, wanted)
 			}
 		}
 	}

@@ -144,8 +144,17 @@ func (t *trial) checkReferences(s *storeView) {
 	for _, local := range slices.Sorted(maps.Keys(ledger)) {
 		f := ledger[local]
 		inUse, freed := f.holders > 0 && f.queued == 0, f.holders == 0 && f.queued == 1 && !f.readable
-		if !f.hasRow || f.count != f.rows || f.rows != f.holders || !(inUse || freed) {
-			t.Fatalf("the facts about block %d disagree: %+v", local, *f)
+		if !f.hasRow {
+			t.Fatalf("block %d has no row: %+v", local, *f)
+		}
+		if f.count != f.rows {
+			t.Fatalf("block %d counts %d references, but has %d", local, f.count, f.rows)
+		}
+		if f.rows != f.holders {
+			t.Fatalf("block %d has %d references, but %d holders", local, f.rows, f.holders)
+		}
+		if !inUse && !freed {
+			t.Fatalf("block %d is neither in use nor freed: %+v", local, *f)
 		}
 	}
 }

@@ -204,7 +204,7 @@ func (t *trial) setObjectACL() {
 	t.send(ompb.New(&ompb.SetKeyACL{Ref: at.ref(), Key: at.key, VersionId: t.versionID(at), Acl: t.acl()}))
 }
 
-// releaseLocks takes back the latest changes of the locks of a version. If it takes back none, the locks must stay.
+// releaseLocks reverts the latest changes of the locks of a version. If it reverts none, the locks must stay.
 func (t *trial) releaseLocks() {
 	at := t.target()
 	if v := oneOf(t, at.versions[at.key]...); v != nil && !v.DeleteMarker {

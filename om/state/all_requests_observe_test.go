@@ -26,7 +26,7 @@ type bucketView struct {
 	past     []seenPast
 }
 
-// seenVersion is a complete version, with what the trial knows about its place.
+// seenVersion is a complete version, with what the trial knows about its order.
 type seenVersion struct {
 	*ompb.KeyInfo
 	placement
@@ -35,7 +35,7 @@ type seenVersion struct {
 
 type placement struct {
 	arrival  int   // the number of the request that wrote the version; 0: unknown
-	date     int64 // its place is not before this date
+	date     int64 // its order is not before this date
 	byDate   bool  // it is a copy that was placed at exactly that date
 	restored bool  // an undo of this step may have put it anywhere
 }
@@ -182,9 +182,17 @@ func (t *trial) observeVersions(bucket string) map[string][]*seenVersion {
 		list := t.mustRead(r).GetVersions()
 		for _, listed := range list.Versions {
 			v := t.mustRead(&ompb.GetKey{Ref: r.Ref, Key: listed.Key, VersionId: versionName(listed)}).GetKey().Key
-			if v.VersionId != listed.VersionId || v.Etag != listed.Etag || v.ModifiedNs != listed.ModifiedNs ||
-				listed.Latest != (len(versions[v.Key]) == 0) {
-				t.Fatalf("%s lists %v after %d newer versions, and its id names %v", bucket, listed, len(versions[v.Key]), v)
+			if v.VersionId != listed.VersionId {
+				t.Fatalf("%s lists %v, but GetKey returns the id %q", bucket, listed, v.VersionId)
+			}
+			if v.Etag != listed.Etag {
+				t.Fatalf("%s lists %v, but GetKey returns the ETag %q", bucket, listed, v.Etag)
+			}
+			if v.ModifiedNs != listed.ModifiedNs {
+				t.Fatalf("%s lists %v, but GetKey returns the date %d", bucket, listed, v.ModifiedNs)
+			}
+			if newer := len(versions[v.Key]); listed.Latest != (newer == 0) {
+				t.Fatalf("%s lists %v after %d newer versions; only the first is the latest", bucket, listed, newer)
 			}
 			versions[v.Key] = append(versions[v.Key], newSeenVersion(v))
 		}
@@ -199,7 +207,7 @@ func (t *trial) observeVersions(bucket string) map[string][]*seenVersion {
 	return versions
 }
 
-// observeStates reads the snapshots of a bucket, and the watched moments that have not expired.
+// observeStates reads the snapshots of a bucket, and the watched points in time that have not expired.
 func (t *trial) observeStates(bucket string) map[string]*stateView {
 	states := map[string]*stateView{}
 	for _, s := range t.mustRead(&ompb.ListSnapshots{Ref: ref(bucket)}).GetSnapshots().Snapshots {
@@ -216,8 +224,15 @@ func (t *trial) observeStates(bucket string) map[string]*stateView {
 		}
 		s.objects = t.objectsAt(bucket, s.at)
 		differs := func(v *ompb.KeyInfo) bool { return v.Etag != s.objects[v.Key].GetEtag() }
-		if keys := list.GetKeys().GetKeys(); list.Error != nil || len(keys) != len(s.objects) || slices.ContainsFunc(keys, differs) {
-			t.Fatalf("the state %s of %s has %v, and lists %v", name, bucket, s.objects, list)
+		if list.Error != nil {
+			t.Fatalf("list the state %s of %s: %v", name, bucket, list.Error)
+		}
+		keys := list.GetKeys().GetKeys()
+		if len(keys) != len(s.objects) {
+			t.Fatalf("the state %s of %s lists %v, want %v", name, bucket, keys, s.objects)
+		}
+		if slices.ContainsFunc(keys, differs) {
+			t.Fatalf("the state %s of %s lists other ETags: %v, want %v", name, bucket, keys, s.objects)
 		}
 	}
 	return states

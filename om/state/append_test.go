@@ -47,17 +47,25 @@ func TestAppend(t *testing.T) {
 	answer := m.must(summed(appendAt("bkt", "k", 3, block(2, 4)), "defg")).GetKey().Key
 	got := m.must(get("bkt", "k")).GetKey().Key
 	for _, k := range []*ompb.KeyInfo{answer, got} {
-		if k.Size != 7 || k.Etag != fmt.Sprintf("%x-2", md5Of(md5Of("abc")+md5Of("defg"))) || len(k.Checksums) != 1 || k.Checksums[0].Value != crcOf("abcdefg").Value {
-			t.Errorf("%v", k)
-		}
+		wantEqual(t, "size", k.Size, 7)
+		wantEqual(t, "ETag", k.Etag, fmt.Sprintf("%x-2", md5Of(md5Of("abc")+md5Of("defg"))))
+		mustHaveLen(t, "checksums", k.Checksums, 1)
+		wantEqual(t, "CRC", k.Checksums[0].Value, crcOf("abcdefg").Value)
 	}
-	if len(got.Blocks) != 2 || len(got.Parts) != 2 || got.Parts[0].Size != 3 || got.Parts[1].Number != 2 || got.Parts[1].Etag != md5Hex("defg") {
-		t.Errorf("%v", got)
+	mustHaveLen(t, "blocks", got.Blocks, 2)
+	mustHaveLen(t, "parts", got.Parts, 2)
+	wantEqual(t, "size of the first part", got.Parts[0].Size, 3)
+	wantEqual(t, "number of the appended part", got.Parts[1].Number, 2)
+	wantEqual(t, "ETag of the appended part", got.Parts[1].Etag, md5Hex("defg"))
+	wantEqual(t, "time of creation", got.CreatedNs, created.CreatedNs)
+	if got.ModifiedNs <= created.ModifiedNs {
+		t.Errorf("modified at %d, want after %d", got.ModifiedNs, created.ModifiedNs)
 	}
-	if got.CreatedNs != created.CreatedNs || got.ModifiedNs <= created.ModifiedNs || got.Generation <= created.Generation ||
-		got.Meta.Metadata["colour"] != "red" || got.Meta.Tags["a"] != "b" {
-		t.Errorf("%v", got)
+	if got.Generation <= created.Generation {
+		t.Errorf("generation %d, want more than %d", got.Generation, created.Generation)
 	}
+	wantEqual(t, "metadata", got.Meta.Metadata["colour"], "red")
+	wantEqual(t, "tag", got.Meta.Tags["a"], "b")
 	if events := m.events("t"); events[len(events)-1].Event != notification.CreatedPut || events[len(events)-1].Size != 7 {
 		t.Errorf("%v", names(events))
 	}
@@ -65,9 +73,9 @@ func TestAppend(t *testing.T) {
 		t.Errorf("the copy: %v", c)
 	}
 	m.must(remove("bkt", "k"))
-	if got := m.deleted(); len(got) != 1 || !got[2] || !m.referenced(1) {
-		t.Errorf("deleted: %v", got)
-	}
+	wantEqual(t, "deleted blocks", len(m.deleted()), 1)
+	wantEqual(t, "the appended block is deleted", m.deleted()[2], true)
+	wantEqual(t, "the block of the copy is referenced", m.referenced(1), true)
 }
 
 func md5Of(s string) string {
@@ -118,9 +126,9 @@ func TestAppendEncrypted(t *testing.T) {
 	m.wants(appendAt("bkt", "k", 1000, block(2, 1000)), ozerr.EncryptionRequired)
 	m.must(add(sealedBy("SSE-S3", "next"), 2))
 	parts := m.must(get("bkt", "k")).GetKey().Key.Parts
-	if len(parts) != 2 || string(parts[0].Salt) != "salt" || string(parts[1].Salt) != "next" {
-		t.Errorf("%v", parts)
-	}
+	mustHaveLen(t, "parts", parts, 2)
+	wantEqual(t, "salt of part 1", string(parts[0].Salt), "salt")
+	wantEqual(t, "salt of part 2", string(parts[1].Salt), "next")
 }
 
 // An append to a multipart object adds a part to those of the upload. The CRCs of the parts are
@@ -148,8 +156,11 @@ func TestAppendToAnUpload(t *testing.T) {
 		}
 		m.must(more)
 		k := m.must(get("bkt", "k")).GetKey().Key
-		if sum := k.Checksums; len(sum) != 1 || sum[0].Value != crcOf(big+"yz!").Value || sum[0].Type != partsums.FullObject || !strings.HasSuffix(k.Etag, "-3") {
-			t.Errorf("%s %v", k.Etag, sum)
+		mustHaveLen(t, "checksums", k.Checksums, 1)
+		wantEqual(t, "CRC", k.Checksums[0].Value, crcOf(big+"yz!").Value)
+		wantEqual(t, "type of the checksum", k.Checksums[0].Type, partsums.FullObject)
+		if !strings.HasSuffix(k.Etag, "-3") {
+			t.Errorf("ETag %s, want that of three parts", k.Etag)
 		}
 	}
 	whole := commit("bkt", "sha", nil, block(5, 1))
@@ -178,9 +189,11 @@ func TestAppendManyTimes(t *testing.T) {
 			t.Fatalf("part %d is %v", i+1, k.Parts[i])
 		}
 	}
-	if !slices.Equal(got, want) || k.Size != 300 || k.Etag != fmt.Sprintf("%x-300", md5Of(strings.Join(etags, ""))) {
-		t.Errorf("%s, blocks %v", k.Etag, got)
+	if !slices.Equal(got, want) {
+		t.Errorf("blocks %v, want %v", got, want)
 	}
+	wantEqual(t, "size", k.Size, 300)
+	wantEqual(t, "ETag", k.Etag, fmt.Sprintf("%x-300", md5Of(strings.Join(etags, ""))))
 	req, tx := appendAt("bkt", "k", 300, block(301, 1)), m.db.Update()
 	defer tx.Discard()
 	m.stamp(req)

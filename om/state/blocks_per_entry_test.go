@@ -26,7 +26,7 @@ func refused(t testing.TB, resp *ompb.Response) (n int) {
 }
 
 // TestRoom: a request that is first in its entry may move any number of blocks, and then no other
-// may. If there is no room for the first key of a request, the whole request gets UNAVAILABLE,
+// may. If the first key of a request does not fit, the whole request gets UNAVAILABLE,
 // so that its client tries again.
 func TestRoom(t *testing.T) {
 	m := testMachine(t)

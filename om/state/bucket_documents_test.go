@@ -22,7 +22,10 @@ func TestCreateBucketWithDocuments(t *testing.T) {
 	m.wants(create(&ompb.BucketDocument{Kind: "tagging", Content: []byte(strings.Repeat("x", maxDocument+1))}), ozerr.InvalidArgument)
 	m.wants(document, ozerr.BucketNotFound)
 	b := m.must(create(tags)).GetBucket()
-	if got := m.must(document).GetDocument(); string(got.Content) != "<Tagging/>" || got.Index == 0 || b.Documents["tagging"] != got.Index {
-		t.Errorf("%v of %v", got, b)
+	got := m.must(document).GetDocument()
+	wantEqual(t, "content", string(got.Content), "<Tagging/>")
+	if got.Index == 0 {
+		t.Errorf("the document has no index: %v", got)
 	}
+	wantEqual(t, "index in the bucket's row", b.Documents["tagging"], got.Index)
 }

@@ -37,9 +37,10 @@ func TestDocuments(t *testing.T) {
 	m.must(putDocument("bkt", "policy", "one"))
 	first := m.index
 	m.must(putDocument("bkt", "cors", strings.Repeat("x", maxDocument)))
-	if d := m.must(getDocument("bkt", "policy")).GetDocument(); string(d.Content) != "one" || d.Index != first || d.Kind != "policy" {
-		t.Errorf("%v", d)
-	}
+	policy := m.must(getDocument("bkt", "policy")).GetDocument()
+	wantEqual(t, "content", string(policy.Content), "one")
+	wantEqual(t, "index", policy.Index, first)
+	wantEqual(t, "kind", policy.Kind, "policy")
 	if b := m.must(putDocument("bkt", "policy", "two")).GetBucket(); b.Documents["policy"] != m.index || b.Documents["cors"] != first+1 {
 		t.Errorf("%v", b.Documents)
 	}

@@ -24,7 +24,7 @@ func (m *machine) wantChangeSets(prefix string, want ...string) []*ompb.ChangeSe
 	m.t.Helper()
 	all, got := m.changeSets(prefix)
 	if !slices.Equal(got, want) {
-		m.t.Fatalf("accidents %q, want %q", got, want)
+		m.t.Fatalf("change sets %q, want %q", got, want)
 	}
 	return all
 }
@@ -105,9 +105,9 @@ func TestLargeChangeSetStaysInTheList(t *testing.T) {
 	}
 	_, got := m.changeSets("")
 	last := fmt.Sprintf("alice overwrote counter (%d B)", 2*maxChangeSets+1)
-	if len(got) != 15 || got[0] != "mallory deleted 2 objects (3 B)" || got[14] != last {
-		t.Errorf("%q", got)
-	}
+	mustHaveLen(t, "change sets", got, 15)
+	wantEqual(t, "first change set", got[0], "mallory deleted 2 objects (3 B)")
+	wantEqual(t, "last change set", got[14], last)
 }
 
 func tag(key string) *ompb.Request {
@@ -387,9 +387,11 @@ func TestBurstCountsAllThatItsUndoReverts(t *testing.T) {
 	a.write("after")
 	all, described := a.changeSets("")
 	burst := all[len(all)-1]
-	if steps := a.plan(undoOf(burst)).Steps; len(steps) != 22 || burst.Overwritten != 2 || burst.Prefix != "" {
-		t.Errorf("the last of %q has %d steps", described, len(steps))
+	if steps := a.plan(undoOf(burst)).Steps; len(steps) != 22 {
+		t.Errorf("the last of %q has %d steps, want 22", described, len(steps))
 	}
+	wantEqual(t, "overwrites of the burst", burst.Overwritten, 2)
+	wantEqual(t, "prefix of the burst", burst.Prefix, "")
 }
 
 func TestQuickOverwritesAndDeletionsAreOneLine(t *testing.T) {

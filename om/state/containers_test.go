@@ -152,14 +152,29 @@ func (c *clusterModel) check() {
 	}
 	for _, n := range list {
 		want := c.nodes[n.Node.Id]
-		if want == nil || n.Node.Address != want.Node.Address || n.OpState != want.OpState || n.UntilNs != want.UntilNs {
-			c.Fatalf("node %v, want %v", n, want)
+		if want == nil {
+			c.Fatalf("unexpected node %v", n)
+		}
+		if n.Node.Address != want.Node.Address {
+			c.Fatalf("node %v, want the address %q", n, want.Node.Address)
+		}
+		if n.OpState != want.OpState {
+			c.Fatalf("node %v, want the state %q", n, want.OpState)
+		}
+		if n.UntilNs != want.UntilNs {
+			c.Fatalf("node %v, want the deadline %d", n, want.UntilNs)
 		}
 	}
 	for id, want := range c.containers {
 		got := c.m.must(&ompb.Request{Op: &ompb.Request_GetContainer{GetContainer: &ompb.GetContainer{Container: id}}}).GetContainer()
-		if !slices.Equal(got.Nodes, want.Nodes) || got.State != want.State || got.Fenced != want.Fenced {
-			c.Fatalf("container %v, want %v", got, want)
+		if !slices.Equal(got.Nodes, want.Nodes) {
+			c.Fatalf("container %d is on %v, want %v", id, got.Nodes, want.Nodes)
+		}
+		if got.State != want.State {
+			c.Fatalf("container %d is %v, want %v", id, got.State, want.State)
+		}
+		if got.Fenced != want.Fenced {
+			c.Fatalf("container %d is fenced: %v, want %v", id, got.Fenced, want.Fenced)
 		}
 	}
 }

@@ -44,14 +44,18 @@ func TestShardsReplaceReplicas(t *testing.T) {
 	m.must(set(first, replicas, shards...))
 	m.wants(set(first, replicas, shards...), ozerr.InvalidRequest)
 	at := m.must(get("bkt", "a")).GetKey().Locations[1]
-	if len(at.Nodes) != 3 || at.Nodes[0].Address != "h:3" || !proto.Equal(at.Encoding, first) {
-		t.Errorf("readers are sent to %v", at)
+	mustHaveLen(t, "nodes for readers", at.Nodes, 3)
+	wantEqual(t, "first node for readers", at.Nodes[0].Address, "h:3")
+	if !proto.Equal(at.Encoding, first) {
+		t.Errorf("encoding for readers: got %v, want %v", at.Encoding, first)
 	}
 	list := m.must(&ompb.Request{Op: &ompb.Request_ListContainerBlocks{
 		ListContainerBlocks: &ompb.ListContainerBlocks{Container: 1}}}).GetContainerBlocks()
-	if !proto.Equal(list.Container.Encoding, first) || len(list.Nodes) != 3 || list.Nodes[2].Address != "h:2" {
-		t.Errorf("datanodes get %v", list)
+	if !proto.Equal(list.Container.Encoding, first) {
+		t.Errorf("encoding for datanodes: got %v, want %v", list.Container.Encoding, first)
 	}
+	mustHaveLen(t, "nodes for datanodes", list.Nodes, 3)
+	wantEqual(t, "last node for datanodes", list.Nodes[2].Address, "h:2")
 	m.wants(&ompb.Request{Op: &ompb.Request_SetContainerReplicas{SetContainerReplicas: &ompb.SetContainerReplicas{
 		Container: 1, Add: []string{"n4"}}}}, ozerr.InvalidRequest)
 

@@ -134,9 +134,13 @@ func TestEncryptedUpload(t *testing.T) {
 	}
 	m.must(complete("bkt", "k", up.UploadId, &ompb.Part{Number: 1, Etag: md5Hex("part")}, &ompb.Part{Number: 2, Etag: md5Hex("part")}))
 	k := m.must(get("bkt", "k")).GetKey().GetKey()
-	if k.Size != big+1001 || !proto.Equal(k.Encryption, e) || len(k.Parts) != 2 || string(k.Parts[0].Salt) != "s1" || string(k.Parts[1].Salt) != "s2" {
-		t.Errorf("the object: %v", k)
+	wantEqual(t, "size", k.Size, big+1001)
+	if !proto.Equal(k.Encryption, e) {
+		t.Errorf("encryption: got %v, want %v", k.Encryption, e)
 	}
+	mustHaveLen(t, "parts", k.Parts, 2)
+	wantEqual(t, "salt of part 1", string(k.Parts[0].Salt), "s1")
+	wantEqual(t, "salt of part 2", string(k.Parts[1].Salt), "s2")
 
 	open := m.must(createUpload("bkt", "k")).GetUpload().GetUploadId()
 	m.wants(sealed(open, 1, 1000, "s", block(9, 1000)), ozerr.InvalidRequest)

@@ -14,7 +14,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// TestOneBadBlockRefusesTheWrite puts each kind of bad block in each place of each kind of write.
+// TestOneBadBlockRefusesTheWrite puts each kind of bad block in each position of each kind of write.
 func TestOneBadBlockRefusesTheWrite(t *testing.T) {
 	m := testMachine(t)
 	m.must(ompb.New(&ompb.CreateContainer{Replication: "ONE", Nodes: []string{"n1"}}))
@@ -34,10 +34,10 @@ func TestOneBadBlockRefusesTheWrite(t *testing.T) {
 		"beyond its end":    {func(b *commonpb.Block) { b.Id.Local, b.Offset = 1, 1 }, ozerr.InvalidRequest},
 		"incomplete":        {func(b *commonpb.Block) { b.Length-- }, ozerr.InvalidRequest},
 	} {
-		for place := range 3 {
-			t.Run(fmt.Sprint(name, " ", place), func(t *testing.T) {
+		for at := range 3 {
+			t.Run(fmt.Sprint(name, " ", at), func(t *testing.T) {
 				blocks := []*commonpb.Block{block(11, 10), block(12, 10), block(13, 10)}
-				c.spoil(blocks[place])
+				c.spoil(blocks[at])
 				appended := commit("bkt", "k", nil, blocks...)
 				m.t, appended.GetCommitKey().WriteOffset = t, new(uint64(10))
 				m.wants(commit("bkt", "k", nil, blocks...), c.want)
@@ -53,8 +53,8 @@ func TestASharedPartNeedsAllBlocksOfItsSource(t *testing.T) {
 	m := testMachine(t)
 	m.must(commit("bkt", "source", nil, block(1, 10), block(2, 10)))
 	id := m.must(createUpload("bkt", "k")).GetUpload().UploadId
-	for place := range 3 {
-		blocks := slices.Insert([]*commonpb.Block{block(1, 10), block(2, 10)}, place, block(3, 10))
+	for at := range 3 {
+		blocks := slices.Insert([]*commonpb.Block{block(1, 10), block(2, 10)}, at, block(3, 10))
 		req := part("bkt", "k", id, 1, md5Hex("1"), blocks...)
 		req.GetCommitPart().Shared = true
 		m.wants(req, ozerr.InvalidRequest)

@@ -164,9 +164,17 @@ func (h *history) deleteKeys() {
 	resp := h.send(req, h.expect(name, ""))
 	for i, r := range resp.GetDeletes().GetResults() {
 		w := want[i]
-		if r.Existed != w.Existed || r.DeleteMarker != w.DeleteMarker || r.MarkerAdded != w.MarkerAdded ||
-			r.GetError().GetCode() != w.GetError().GetCode() || !r.MarkerAdded && r.VersionId != w.VersionId {
-			h.Fatalf("delete %v: %v, want %v", op.Keys[i], r, w)
+		if r.GetError().GetCode() != w.GetError().GetCode() {
+			h.Fatalf("delete %v: error %v, want %v", op.Keys[i], r.GetError(), w.GetError())
+		}
+		type flags struct{ existed, deleteMarker, markerAdded bool }
+		got := flags{r.Existed, r.DeleteMarker, r.MarkerAdded}
+		wanted := flags{w.Existed, w.DeleteMarker, w.MarkerAdded}
+		if got != wanted {
+			h.Fatalf("delete %v: %+v, want %+v", op.Keys[i], got, wanted)
+		}
+		if !r.MarkerAdded && r.VersionId != w.VersionId {
+			h.Fatalf("delete %v: version %q, want %q", op.Keys[i], r.VersionId, w.VersionId)
 		}
 		after[i](r)
 	}

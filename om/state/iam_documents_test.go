@@ -44,12 +44,18 @@ func TestIAMDocuments(t *testing.T) {
 	v1 := m.must(changeIAM(0, iamUser("alice", key), &ompb.IAMDocument{Name: "group/staff", Content: []byte("{}")})).GetIam().Version
 	m.wants(changeIAM(0, iamUser("bob")), ozerr.PreconditionFailed)
 	m.must(findUser(&ompb.FindUser{Name: "alice"})) // the document has created the user
-	if k := m.accessKey("AKIA1"); k.User != "alice" || string(k.Sealed) != "sealed" || k.Version != v1 {
-		t.Errorf("the key is %v", k)
-	}
+	stored := m.accessKey("AKIA1")
+	wantEqual(t, "user of the key", stored.User, "alice")
+	wantEqual(t, "secret of the key", string(stored.Sealed), "sealed")
+	wantEqual(t, "version of the key", stored.Version, v1)
 	all := m.iam(0)
-	if iamNames(all) != "group/staff user/alice" || !all.Complete || all.Version != v1 || all.Documents[1].Keys[0].SealedSecret != nil {
-		t.Errorf("all documents: %v", all)
+	if got, want := iamNames(all), "group/staff user/alice"; got != want {
+		t.Fatalf("documents %q, want %q", got, want)
+	}
+	wantEqual(t, "the list is complete", all.Complete, true)
+	wantEqual(t, "version of the list", all.Version, v1)
+	if secret := all.Documents[1].Keys[0].SealedSecret; secret != nil {
+		t.Errorf("the list reveals the secret %q", secret)
 	}
 	if same := m.iam(v1); iamNames(same) != "" || same.Complete {
 		t.Errorf("without a change: %v", same)
@@ -137,6 +143,6 @@ func TestDeletingAUserRaisesTheIAMVersion(t *testing.T) {
 	before := m.iam(0).Version
 	m.must(ompb.New(&ompb.DeleteUser{Name: "alice"}))
 	if m.iam(0).Version == before {
-		t.Error("the version is unchanged")
+		t.Error("deleting the user has not raised the version of IAM")
 	}
 }

@@ -82,8 +82,11 @@ func TestReplicasInAnyOrder(t *testing.T) {
 		}
 		for _, i := range r.Perm(len(all)) {
 			v := m.must(getVersion("bkt", "k", all[i].id)).GetKey().Key
-			if v.ModifiedNs != all[i].date || v.DeleteMarker != all[i].marker || !v.Imported {
-				t.Fatalf("version %s: %v", all[i].id, v)
+			wantEqual(t, "date", v.ModifiedNs, all[i].date)
+			wantEqual(t, "delete marker", v.DeleteMarker, all[i].marker)
+			wantEqual(t, "imported", v.Imported, true)
+			if t.Failed() {
+				t.Fatalf("seed %d, version %s: %v", seed, all[i].id, v)
 			}
 		}
 		for len(all) > 0 {

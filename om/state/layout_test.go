@@ -34,8 +34,14 @@ func (m *machine) withPages(outline *ompb.KeyInfo) *ompb.KeyInfo {
 	v, l := proto.CloneOf(outline), outline.Layout
 	for op := (&ompb.GetLayoutBlocks{Layout: l, To: l.StoredSize}); op.From < op.To; {
 		page := m.must(ompb.New(op)).GetBlockPage()
-		if page.Offset != op.From || len(page.Blocks) == 0 || len(page.Blocks) > 128 || page.Locations[1] == nil {
-			m.t.Fatalf("the page for byte %d has %d blocks from byte %d", op.From, len(page.Blocks), page.Offset)
+		if page.Offset != op.From {
+			m.t.Fatalf("the page begins at byte %d, want %d", page.Offset, op.From)
+		}
+		if n := len(page.Blocks); n == 0 || n > 128 {
+			m.t.Fatalf("the page for byte %d has %d blocks, want 1 to 128", op.From, n)
+		}
+		if page.Locations[1] == nil {
+			m.t.Fatalf("the page for byte %d lacks the nodes of its container", op.From)
 		}
 		for _, b := range page.Blocks {
 			v.Blocks, op.From, op.Resume = append(v.Blocks, b), op.From+b.Length, page.Resume

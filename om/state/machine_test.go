@@ -319,3 +319,18 @@ func md5Hex(parts ...string) string {
 	}
 	return hex.EncodeToString(h.Sum(nil))
 }
+
+func wantEqual[T comparable](t testing.TB, what string, got, want T) {
+	t.Helper()
+	if got != want {
+		t.Errorf("%s: got %v, want %v", what, got, want)
+	}
+}
+
+// mustHaveLen ends the test unless a list has n elements, so that the caller can index the list.
+func mustHaveLen[T any](t testing.TB, what string, list []T, n int) {
+	t.Helper()
+	if len(list) != n {
+		t.Fatalf("got %d %s, want %d: %v", len(list), what, n, list)
+	}
+}

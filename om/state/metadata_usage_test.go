@@ -65,7 +65,7 @@ func TestQuotaBoundsMetadata(t *testing.T) {
 		t.Errorf("with a quota of 1 MiB, the rows have %d bytes", n)
 	}
 
-	// What has begun can finish, and deletions make room.
+	// What has begun can finish, and deletions free space.
 	m.must(complete("bkt", longKey(-1), id, &ompb.Part{Number: 1, Etag: md5Hex()}))
 	for n := range 2 {
 		keys := []*ompb.KeyToDelete{{Key: longKey(n)}, {Key: longKey(n), VersionId: m.lookUp(longKey(n), nil, true).VersionId}}
@@ -93,9 +93,11 @@ func TestMetadataFromBeforeAnUpgradeIsNotSubtracted(t *testing.T) {
 	m.must(complete("bkt", "u", id, &ompb.Part{Number: 1, Etag: md5Hex()}))
 	during := counted()
 	m.must(remove("bkt", "k", "u"))
-	if after := counted(); before != 0 || during == 0 || after != 0 {
-		t.Errorf("the metadata had %d bytes before the upgrade, then %d, and %d in the empty bucket", before, during, after)
+	wantEqual(t, "bytes of metadata before the upgrade", before, 0)
+	if during == 0 {
+		t.Error("no metadata is counted after the upgrade")
 	}
+	wantEqual(t, "bytes of metadata in the empty bucket", counted(), 0)
 }
 
 func TestNoQuotaRefusesFewerGrantsOrTags(t *testing.T) {

@@ -155,9 +155,9 @@ func TestLocksOnNewVersions(t *testing.T) {
 	m.must(defaultLock(governance, 3, 0))
 	for _, req := range []*ompb.Request{copyOf("locked", "k", "locked", "copy"), rename("locked", "copy", "renamed")} {
 		k := m.must(req).GetKey().Key
-		if want := m.now + 3*24*3600*1e9; k.Retention.GetMode() != governance || k.Retention.UntilNs != want || k.LegalHold {
-			t.Errorf("%T: %v", req.Op, k)
-		}
+		wantEqual(t, "mode of "+k.Key, k.Retention.GetMode(), governance)
+		wantEqual(t, "end of the retention of "+k.Key, k.Retention.GetUntilNs(), m.now+3*24*3600*1e9)
+		wantEqual(t, "legal hold of "+k.Key, k.LegalHold, false)
 	}
 	upload = createUpload("locked", "k")
 	upload.GetCreateUpload().LegalHold = true

@@ -141,7 +141,7 @@ func (s *scribbler) forge(v *ompb.KeyInfo) {
 		req.GetCommitKey().VersionId, req.GetCommitKey().ModifiedNs = id, date
 		return do(req).GetKey().GetKey()
 	}
-	kind := []string{"twin", "place", "id"}[s.IntN(3)]
+	kind := []string{"twin", "order", "id"}[s.IntN(3)]
 	s.log = append(s.log, fmt.Sprintf("%s %s:%d", kind, v.Key, v.Size))
 	switch kind {
 	case "twin": // the same blocks, date and ETag, but no metadata
@@ -156,7 +156,7 @@ func (s *scribbler) forge(v *ompb.KeyInfo) {
 	case "id": // its own, and the one that an undo would give it instead
 		dated(versionid.Other(versionName(v)), s.m.now)
 		dated(versionid.Other(orderOf(v).versionID()), s.m.now)
-	case "place":
+	case "order":
 		do(setVersions(s.bucket, enabled))
 		for _, k := range s.versions() {
 			if k.Key == v.Key {
@@ -169,7 +169,7 @@ func (s *scribbler) forge(v *ompb.KeyInfo) {
 	}
 }
 
-// An old null version becomes current again and is deleted. It keeps its content, its age and its place.
+// An old null version becomes current again and is deleted. It keeps its content, its age and its order.
 func TestAppendToAnUncoveredVersion(t *testing.T) {
 	m := undoMachine(t)
 	m.put("bkt", "k", 1)
@@ -233,7 +233,7 @@ func TestUndoOfObjectsInAFolderNamedSnapshot(t *testing.T) {
 	m.wantKeys("bkt", nil, ".snapshot/nightly.0/db 1")
 }
 
-// Taking an undo back must not replace the old null version with a copy, which a later undo would take for a new one.
+// Reverting an undo must not replace the old null version with a copy, which a later undo would take for a new one.
 func TestUndoOfAUserAfterAnUndoWasTakenBack(t *testing.T) {
 	m := undoMachine(t)
 	m.put("bkt", "k", 1)

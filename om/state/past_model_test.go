@@ -267,8 +267,20 @@ func (p *pastModel) checkDiff(name string, b *mbucket, from, to point) {
 		x, y, c := from.state.buckets[b].current(key), to.state.buckets[b].current(key), changes[key]
 		differs := x.etagOrNone() != y.etagOrNone()
 		same := !differs && from.state.current[b][key] == to.state.current[b][key]
-		if differs && (c == nil || c.From.GetEtag() != x.etagOrNone() || c.To.GetEtag() != y.etagOrNone()) || same && c != nil {
-			p.Fatalf("%s/%q changed from %v to %v, but the diff has %v", name, key, x, y, c)
+		if same && c != nil {
+			p.Fatalf("%s/%q is unchanged, but the diff has %v", name, key, c)
+		}
+		if !differs {
+			continue
+		}
+		if c == nil {
+			p.Fatalf("%s/%q changed from %v to %v, but the diff lacks it", name, key, x, y)
+		}
+		if c.From.GetEtag() != x.etagOrNone() {
+			p.Fatalf("%s/%q changed from %v, but the diff has %v", name, key, x, c.From)
+		}
+		if c.To.GetEtag() != y.etagOrNone() {
+			p.Fatalf("%s/%q changed to %v, but the diff has %v", name, key, y, c.To)
 		}
 	}
 }
@@ -445,8 +457,14 @@ func (p *pastModel) expireAll() {
 		}
 	}
 	for _, h := range table.Histories.Scan(tx, nil, nil) {
-		if h.Objects != 0 || h.Bytes != 0 || len(h.Pins) > 0 || h.Deleted != nil {
-			p.Fatalf("history %v is left", h)
+		if h.Objects != 0 || h.Bytes != 0 {
+			p.Fatalf("a history still counts past versions: %v", h)
+		}
+		if len(h.Pins) > 0 {
+			p.Fatalf("a history still has pins: %v", h)
+		}
+		if h.Deleted != nil {
+			p.Fatalf("a deleted bucket is left: %v", h)
 		}
 	}
 }

@@ -138,8 +138,14 @@ func TestEveryStateOfAKeyWithALongHistory(t *testing.T) {
 	for index, size := range sizes {
 		listed := m.must(ompb.New(&ompb.ListKeys{Ref: ref("bkt"), At: atIndex(index)})).GetKeys().Keys
 		read := m.must(getAt("bkt", "k", atIndex(index))).GetKey().Key
-		if len(listed) != 1 || listed[0].Size != size || read.Size != size {
-			t.Errorf("the state %d lists %v and has %v, want the size %d", index, listed, read, size)
+		if len(listed) != 1 {
+			t.Fatalf("the state %d lists %v, want one key", index, listed)
+		}
+		if listed[0].Size != size {
+			t.Errorf("the state %d lists the size %d, want %d", index, listed[0].Size, size)
+		}
+		if read.Size != size {
+			t.Errorf("the state %d has the size %d, want %d", index, read.Size, size)
 		}
 	}
 }

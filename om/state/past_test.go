@@ -166,9 +166,10 @@ func TestUndoAndItsUndo(t *testing.T) {
 	m.put("bkt", "new", 5)
 	m.put("bkt", "new and deleted", 6)
 	m.must(remove("bkt", "deleted", "other/deleted", "new and deleted"))
-	if h := m.bucketInfo("bkt"); h.History.Objects != 4 || h.History.Bytes != 12 || h.Usage.Bytes != 9 {
-		t.Errorf("history and usage: %v", h)
-	}
+	info := m.bucketInfo("bkt")
+	wantEqual(t, "past versions", info.History.Objects, 4)
+	wantEqual(t, "bytes of the history", info.History.Bytes, 12)
+	wantEqual(t, "bytes in use", info.Usage.Bytes, 9)
 	if n := m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, Prefix: "other/"}); n != 1 {
 		t.Errorf("%d keys with the prefix", n)
 	}
@@ -314,9 +315,11 @@ func TestRestoredKeysAreEvents(t *testing.T) {
 	m.group = func() int { return 2 }
 	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at})
 	defer m.flush()
-	if e := m.entry.Changes(); len(e) != 1 || e[0].Event != "ObjectCreated:Copy" || e[0].Key != "k" || e[0].Size != 1 {
-		t.Errorf("events %v", e)
-	}
+	events := m.entry.Changes()
+	mustHaveLen(t, "events", events, 1)
+	wantEqual(t, "event", events[0].Event, "ObjectCreated:Copy")
+	wantEqual(t, "key", events[0].Key, "k")
+	wantEqual(t, "size", events[0].Size, 1)
 }
 
 // TestRewrittenKeyLeavesOneVersionASecond: and the state at the beginning of each second can be read.
@@ -406,9 +409,9 @@ func TestUndelete(t *testing.T) {
 	m.must(createBucket("other", "bkt", "carol", true))
 
 	list := m.must(listDeleted()).GetBuckets().Buckets
-	if len(list) != 1 || list[0].Owner != "alice" || list[0].History.DeletedBy != "bob" {
-		t.Fatalf("deleted buckets: %v", list)
-	}
+	mustHaveLen(t, "deleted buckets", list, 1)
+	wantEqual(t, "owner", list[0].Owner, "alice")
+	wantEqual(t, "deleted by", list[0].History.DeletedBy, "bob")
 	document := &ompb.GetBucketDocument{DeletedId: list[0].Id, Kind: "policy"}
 	m.must(&ompb.Request{Op: &ompb.Request_GetBucketDocument{GetBucketDocument: document}})
 	tx := m.db.View()
@@ -482,7 +485,7 @@ func TestHistoryRespectsMaxMoved(t *testing.T) {
 	}
 	at := m.thisState()
 	m.must(remove("bkt", "a", "b"))
-	inFullEntry := func(req *ompb.Request) *ompb.Response { // with room for one key
+	inFullEntry := func(req *ompb.Request) *ompb.Response { // only one more key fits
 		m.index++
 		m.entry, m.left = m.db.Update(), 1
 		m.entry.Charge(m.index, MaxMoved-150)
@@ -490,9 +493,10 @@ func TestHistoryRespectsMaxMoved(t *testing.T) {
 		return m.join(req)
 	}
 	steps := m.plan(&ompb.PlanUndo{Ref: ref("bkt"), At: at}).Steps
-	if e := inFullEntry(restoreKeys(ref("bkt"), steps)).GetRestores().GetErrors(); len(e) != 2 || e[0].Code != "" || e[1].Code != string(ozerr.Unavailable) {
-		t.Errorf("restore: %v", e)
-	}
+	results := inFullEntry(restoreKeys(ref("bkt"), steps)).GetRestores().GetErrors()
+	mustHaveLen(t, "results of the restore", results, 2)
+	wantEqual(t, "error of the first key", results[0].Code, "")
+	wantEqual(t, "error of the second key", results[1].Code, string(ozerr.Unavailable))
 	m.must(fork("bkt", "fork", at))
 	if f := inFullEntry(copyFork("fork", 0)).GetBucket().Fork; f.GetCopiedTo() != "a" {
 		t.Errorf("fork: %v", f)

@@ -151,7 +151,7 @@ func TestEveryChangeIsMarked(t *testing.T) {
 		tx, end := m.view()
 		defer end()
 		if holdsAny(table.Unsent.Iter(tx, nil)) || holdsAny(table.UnsentCount.Iter(tx, nil)) {
-			rt.Fatalf("rows are left")
+			rt.Fatalf("rows of the target or of its unsent changes are left")
 		}
 	})
 }
@@ -250,6 +250,6 @@ func TestDeletedBucketLeavesNoTarget(t *testing.T) {
 	tx, end := m.view()
 	defer end()
 	if table.Targets.Get(tx, table.U64(s.target.BucketId)) != nil || holdsAny(table.Unsent.Iter(tx, nil)) {
-		t.Error("rows are left")
+		t.Error("rows of the target or of its unsent changes are left")
 	}
 }

@@ -88,8 +88,10 @@ func TestDeleteKeysOneByOne(t *testing.T) {
 			t.Errorf("%d: %v", i, r)
 		}
 	}
-	if !got[0].Existed || got[1].Existed || !got[2].Existed {
-		t.Errorf("%v", got)
+	for i, existed := range []bool{true, false, true} {
+		if got[i].Existed != existed {
+			t.Errorf("key %d existed: %v, want %v", i, got[i].Existed, existed)
+		}
 	}
 }
 
@@ -159,9 +161,9 @@ func TestCompleteChecksums(t *testing.T) {
 	m.wants(do(value, "AAAAAA=="), ozerr.BadDigest)
 	want := base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE([]byte{1, 2, 3, 4})))
 	got := m.must(do(value, want)).GetKey().Key.Checksums
-	if len(got) != 1 || got[0].Value != want+"-1" || got[0].Type != partsums.Composite {
-		t.Errorf("%v", got)
-	}
+	mustHaveLen(t, "checksums", got, 1)
+	wantEqual(t, "checksum", got[0].Value, want+"-1")
+	wantEqual(t, "type of the checksum", got[0].Type, partsums.Composite)
 	m.wants(&ompb.Request{Op: &ompb.Request_CreateUpload{CreateUpload: &ompb.CreateUpload{
 		Ref: ref("bkt"), Key: "k", ChecksumAlgorithm: "SHA256", ChecksumType: partsums.FullObject,
 	}}}, ozerr.InvalidRequest)
@@ -171,8 +173,12 @@ func TestListPartsAndUploads(t *testing.T) {
 	m := testMachine(t)
 	id, _ := m.upload("a/1", 1, 2, 3, 4)
 	got := m.must(&ompb.Request{Op: &ompb.Request_ListParts{ListParts: &ompb.ListParts{Ref: ref("bkt"), Key: "a/1", UploadId: id, After: 1, Limit: 2}}}).GetParts()
-	if len(got.Parts) != 2 || got.Parts[0].Number != 2 || !got.Truncated || got.Parts[0].Blocks != nil || got.Upload.Key != "a/1" {
-		t.Errorf("%v", got)
+	mustHaveLen(t, "parts", got.Parts, 2)
+	wantEqual(t, "number of the first part", got.Parts[0].Number, 2)
+	wantEqual(t, "the parts are truncated", got.Truncated, true)
+	wantEqual(t, "key of the upload", got.Upload.Key, "a/1")
+	if blocks := got.Parts[0].Blocks; blocks != nil {
+		t.Errorf("a listed part has the blocks %v, want none", blocks)
 	}
 	ids := map[string]string{id: "a/1"}
 	for _, key := range []string{"a/1", "a/2", "b", "b\x00", "b\x00c", "c"} {
@@ -199,9 +205,12 @@ func TestListPartsAndUploads(t *testing.T) {
 		t.Errorf("%q", keys)
 	}
 	l := m.must(&ompb.Request{Op: &ompb.Request_ListUploads{ListUploads: &ompb.ListUploads{Ref: ref("bkt"), Delimiter: "/", Limit: 2}}}).GetUploads()
-	if !slices.Equal(l.CommonPrefixes, []string{"a/"}) || len(l.Uploads) != 1 || l.Uploads[0].Key != "b" || !l.Truncated {
-		t.Errorf("%v", l)
+	if want := []string{"a/"}; !slices.Equal(l.CommonPrefixes, want) {
+		t.Errorf("common prefixes %q, want %q", l.CommonPrefixes, want)
 	}
+	mustHaveLen(t, "uploads", l.Uploads, 1)
+	wantEqual(t, "key after the common prefix", l.Uploads[0].Key, "b")
+	wantEqual(t, "the uploads are truncated", l.Truncated, true)
 	l = m.must(&ompb.Request{Op: &ompb.Request_ListUploads{ListUploads: &ompb.ListUploads{Ref: ref("bkt"), Delimiter: "/", AfterKey: "a/", Prefix: ""}}}).GetUploads()
 	if len(l.CommonPrefixes) != 0 || len(l.Uploads) != 4 {
 		t.Errorf("%v", l)
@@ -261,7 +270,7 @@ func TestUnknownOperationPanics(t *testing.T) {
 	m := testMachine(t)
 	defer func() {
 		if recover() == nil {
-			t.Error("it went on")
+			t.Error("Apply did not panic for an unknown operation")
 		}
 	}()
 	tx := m.db.Update()

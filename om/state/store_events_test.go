@@ -102,8 +102,13 @@ func TestEvents(t *testing.T) {
 			t.Errorf("event %d is of version %q, want %q", i, events[i].VersionId, id)
 		}
 	}
-	if e := events[0]; e.Bucket != "bkt" || e.Volume != "vol" || e.BucketOwner != "alice" || e.ConfigId != "rule-q" || e.Target != "q" || e.TimeNs == 0 {
-		t.Errorf("%v", e)
+	wantEqual(t, "bucket", events[0].Bucket, "bkt")
+	wantEqual(t, "volume", events[0].Volume, "vol")
+	wantEqual(t, "owner of the bucket", events[0].BucketOwner, "alice")
+	wantEqual(t, "rule", events[0].ConfigId, "rule-q")
+	wantEqual(t, "target", events[0].Target, "q")
+	if events[0].TimeNs == 0 {
+		t.Errorf("the event has no time: %v", events[0])
 	}
 	for i, e := range events[1:] {
 		if before := events[i]; e.Index < before.Index || (e.Index == before.Index && e.Ordinal < before.Ordinal) {

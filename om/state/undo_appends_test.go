@@ -21,7 +21,7 @@ func TestUndoOfAForgedAppend(t *testing.T) {
 	}
 }
 
-// An undo to a moment before an append must not leave a shortened version in the place of the whole one.
+// An undo to a time before an append must not leave a shortened version in the place of the whole one.
 func TestUndoPutsBackWholeVersions(t *testing.T) {
 	m := undoMachine(t)
 	m.put("bkt", "k", 1)

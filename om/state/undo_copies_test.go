@@ -165,7 +165,7 @@ func TestUndoReachesATargetThatGetsNoDeletionsOfVersions(t *testing.T) {
 	}
 }
 
-// The state of the moment is complete in both cases, but the undo needs more than that state.
+// The requested state is complete in both cases, but the undo needs more than that state.
 func TestUndoSaysThatEvictionHasTakenWhatItNeeds(t *testing.T) {
 	for _, unsent := range []bool{false, true} {
 		m := versionedMachine(t)
@@ -184,10 +184,15 @@ func TestUndoSaysThatEvictionHasTakenWhatItNeeds(t *testing.T) {
 		before := m.plan(r)
 		m.thin("bkt", young)
 		after, target := m.plan(r), m.must(ompb.New(&ompb.ListTargets{})).GetTargets().Targets[0]
-		if before.LostVersions || before.LostDeletions || after.Incomplete || (!unsent && !after.LostVersions) ||
-			after.LostDeletions != unsent || target.LostDeletions != unsent {
-			t.Errorf("unsent deletion: %v, before the eviction: %v, after it: %v, target: %v", unsent, before, after, target)
+		t.Logf("the deletion is unsent: %v", unsent)
+		wantEqual(t, "LostVersions before the eviction", before.LostVersions, false)
+		wantEqual(t, "LostDeletions before the eviction", before.LostDeletions, false)
+		wantEqual(t, "Incomplete after the eviction", after.Incomplete, false)
+		if !unsent {
+			wantEqual(t, "LostVersions after the eviction", after.LostVersions, true)
 		}
+		wantEqual(t, "LostDeletions after the eviction", after.LostDeletions, unsent)
+		wantEqual(t, "LostDeletions of the target", target.LostDeletions, unsent)
 		m.put("bkt", "ransom note", 9)
 		m.undo(r)
 		m.wantKeys("bkt", nil, "k 2")

@@ -113,7 +113,7 @@ func TestUndoDoesNotHideAnObject(t *testing.T) {
 	m.wantKeys("bkt", nil)
 }
 
-// A view of a moment has to be complete, but an undo brings back what is left of it.
+// A view of the past has to be complete, but an undo brings back what is left of it.
 func TestUndoToAPointInTimeThatHasExpired(t *testing.T) {
 	m := undoMachine(t)
 	m.put("bkt", "gone", 1)
@@ -158,7 +158,7 @@ func TestUndoOfAReplacedVersion(t *testing.T) {
 	}
 	m.must(expireHistory(m.bucketInfo("bkt").Id, m.index))
 	m.wantKeys("bkt", nil, "k 12", "null 11")
-	m.wantFreed(2) // it came and went after the moment
+	m.wantFreed(2) // it came and went after the point in time
 }
 
 // Taking an undo back leaves what others have done during and after it.
@@ -434,7 +434,7 @@ func TestAppendsOfAUserWithALongName(t *testing.T) {
 	m.must(rename("bkt", "k", "renamed"))
 }
 
-// Each case begins with a key of size 1. The undo of mallory's changes is repeated, taken back, and done again.
+// Each case begins with a key of size 1. The undo of mallory's changes is repeated, reverted, and done again.
 func TestExactUndoOfOneUserAmongOthers(t *testing.T) {
 	puts := func(user, key string, n uint64) *ompb.Request { return by(user, commit("bkt", key, nil, block(n, n))) }
 	for name, c := range map[string]struct {

@@ -50,9 +50,13 @@ func TestPastFollowsChangesOfNoncurrentVersions(t *testing.T) {
 	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: points[0]})
 	for _, at := range append(points, nil) {
 		k := m.must(getAt("bkt", "k", at)).GetKey().Key
-		if k.Size != 1 || !proto.Equal(k.Acl, privateACL) || k.Meta.GetTags()["class"] != "secret" || k.LegalHold {
-			t.Errorf("at %v: %v", at, k)
+		t.Logf("at %v", at)
+		wantEqual(t, "size", k.Size, 1)
+		if !proto.Equal(k.Acl, privateACL) {
+			t.Errorf("ACL: got %v, want %v", k.Acl, privateACL)
 		}
+		wantEqual(t, "tag", k.Meta.GetTags()["class"], "secret")
+		wantEqual(t, "legal hold", k.LegalHold, false)
 	}
 }
 
@@ -239,7 +243,7 @@ func TestUndeleteAfterAnOverwrite(t *testing.T) {
 	m.wantKeys("bkt", nil, "a 1", "b 2")
 }
 
-// An attacker can begin the series that empties a bucket with his first change. The moment before the attack is then
+// An attacker can begin the series that empties a bucket with his first change. The state before the attack is then
 // that of an undelete, but an undo to it must not return his uploads.
 func TestUndoToThePointInTimeBeforeABucketWasEmptied(t *testing.T) {
 	m := undoMachine(t)

@@ -85,7 +85,7 @@ func TestReturningVersionHidesNoLaterChange(t *testing.T) {
 	}
 }
 
-// A rename drops the locks, so the object that comes back under its old name is not the one of the moment.
+// A rename drops the locks, so the object that comes back under its old name is not the one of that time.
 func TestUndoOfARenameThereAndBack(t *testing.T) {
 	m := versionedMachine(t)
 	m.must(setBucket("bkt", &ompb.SetBucket{Change: &ompb.SetBucket_ObjectLock{}}))
@@ -111,7 +111,7 @@ func TestUndoOfAnOverwrittenLockFile(t *testing.T) {
 	m.wantKeys("bkt", nil, "Cargo.lock 1")
 }
 
-// The undo of one user also owes what others wrote after the moment, but not that user's own uploads.
+// The undo of one user also owes what others wrote after its point in time, but not that user's own uploads.
 func TestUndoOfAUserAfterAnEviction(t *testing.T) {
 	m := undoMachine(t)
 	at, young := m.thisState(), m.index+1
@@ -132,7 +132,7 @@ func TestUndoOfAUserAfterAnEviction(t *testing.T) {
 	m.wantKeys("bkt", nil, "renamed 2")
 }
 
-// The second undo is to a moment at which the first one had not put the version back yet.
+// The second undo is to a time at which the first one had not put the version back yet.
 func TestUndoToAPointInTimeWithoutAReturnedVersion(t *testing.T) {
 	m := versionedMachine(t)
 	old := m.putAs("app", 1)

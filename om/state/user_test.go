@@ -37,8 +37,12 @@ func TestReservedNames(t *testing.T) {
 func TestUsers(t *testing.T) {
 	m := testMachine(t)
 	u := m.must(setUser(&ompb.SetUser{Name: "alice", Create: true, Email: proto.String("Alice@example.com")})).GetUser()
-	if u.CanonicalId != identity.CanonicalID("alice") || u.DisplayName != "alice" || u.Email != "Alice@example.com" || u.CreatedNs == 0 || u.HasSecret {
-		t.Errorf("made %v", u)
+	wantEqual(t, "canonical id", u.CanonicalId, identity.CanonicalID("alice"))
+	wantEqual(t, "display name", u.DisplayName, "alice")
+	wantEqual(t, "e-mail address", u.Email, "Alice@example.com")
+	wantEqual(t, "has a secret", u.HasSecret, false)
+	if u.CreatedNs == 0 {
+		t.Errorf("the user has no time of creation: %v", u)
 	}
 	m.must(setUser(&ompb.SetUser{Name: "bob", DisplayName: proto.String("Bob B.")}))
 	for _, f := range []*ompb.FindUser{{Name: "alice"}, {CanonicalId: identity.CanonicalID("alice")}, {Email: "alice@EXAMPLE.com"}} {
@@ -55,8 +59,10 @@ func TestUsers(t *testing.T) {
 
 	// Properties that are not in the request stay. A removed address can be used again.
 	u = m.must(setUser(&ompb.SetUser{Name: "alice", DisplayName: proto.String("A.")})).GetUser()
-	if u.DisplayName != "A." || u.Email != "Alice@example.com" || u.ModifiedNs <= u.CreatedNs {
-		t.Errorf("changed to %v", u)
+	wantEqual(t, "changed display name", u.DisplayName, "A.")
+	wantEqual(t, "unchanged e-mail address", u.Email, "Alice@example.com")
+	if u.ModifiedNs <= u.CreatedNs {
+		t.Errorf("modified at %d, want after %d", u.ModifiedNs, u.CreatedNs)
 	}
 	m.must(setUser(&ompb.SetUser{Name: "alice", Email: proto.String("alice@example.com")})) // the user's own address in lower case
 	m.must(setUser(&ompb.SetUser{Name: "alice", Email: proto.String("")}))
@@ -132,14 +138,17 @@ func TestSealedSecrets(t *testing.T) {
 	m.wants(setUser(&ompb.SetUser{Name: "alice", SealedSecret: []byte("two"), IfNoSecret: true}), ozerr.SecretAlreadyShown)
 	m.must(setUser(&ompb.SetUser{Name: "alice", SealedSecret: []byte("three")}))
 	if sealed("alice") != "three" {
-		t.Error("not replaced")
+		t.Errorf(`the replaced secret is %q, want "three"`, sealed("alice"))
 	}
-	if u := m.must(setUser(&ompb.SetUser{Name: "alice", DisplayName: proto.String("A")})).GetUser(); u.SealedSecret != nil || !u.HasSecret || sealed("alice") != "three" {
-		t.Errorf("another change answers %v", u)
+	renamed := m.must(setUser(&ompb.SetUser{Name: "alice", DisplayName: proto.String("A")})).GetUser()
+	if renamed.SealedSecret != nil {
+		t.Errorf("a change of the display name reveals the secret %q", renamed.SealedSecret)
 	}
+	wantEqual(t, "has a secret", renamed.HasSecret, true)
+	wantEqual(t, "secret after another change", sealed("alice"), "three")
 	m.must(setUser(&ompb.SetUser{Name: "alice", MustExist: true, SealedSecret: []byte{}}))
 	if sealed("alice") != "" {
-		t.Error("not revoked")
+		t.Errorf("the revoked secret is %q, want none", sealed("alice"))
 	}
 	m.wants(setUser(&ompb.SetUser{Name: "alice", MustExist: true, SealedSecret: []byte{}}), ozerr.UserNotFound)
 	m.must(setUser(&ompb.SetUser{Name: "alice", SealedSecret: []byte("four"), IfNoSecret: true}))

@@ -110,9 +110,10 @@ func TestVersionsOfAKey(t *testing.T) {
 	m.wants(getVersion("bkt", "k", "x"), ozerr.VersionNotFound)
 	m.wants(getVersion("bkt", "k", c[:31]+string("01"[btoi(c[31] == '0')])), ozerr.VersionNotFound) // the entropy counts
 	marker := m.removed(remove("bkt", "k"))
-	if !marker.DeleteMarker || !marker.MarkerAdded || !marker.Existed || len(marker.VersionId) != 32 {
-		t.Errorf("%v", marker)
-	}
+	wantEqual(t, "DeleteMarker", marker.DeleteMarker, true)
+	wantEqual(t, "MarkerAdded", marker.MarkerAdded, true)
+	wantEqual(t, "Existed", marker.Existed, true)
+	wantEqual(t, "length of the marker's id", len(marker.VersionId), 32)
 	is("k:-* k:c k:b k:a!")
 	m.wants(copyOf("bkt", "k", "bkt", "l"), ozerr.KeyNotFound)
 	m.wants(commit("bkt", "k", &ompb.Condition{IfMatch: []string{"*"}}), ozerr.KeyNotFound)
@@ -121,9 +122,9 @@ func TestVersionsOfAKey(t *testing.T) {
 	m.removed(removeVersion("bkt", "k", marker.VersionId)) // not the newest: nothing comes back
 	is("k:-* k:c k:b k:a!")
 	gone := m.removed(removeVersion("bkt", "k", second.VersionId))
-	if !gone.DeleteMarker || gone.MarkerAdded || gone.VersionId != second.VersionId {
-		t.Errorf("%v", gone)
-	}
+	wantEqual(t, "DeleteMarker", gone.DeleteMarker, true)
+	wantEqual(t, "MarkerAdded", gone.MarkerAdded, false)
+	wantEqual(t, "id of the removed marker", gone.VersionId, second.VersionId)
 	is("k:c* k:b k:a!")
 	m.must(setVersions("bkt", suspended))
 	put("d") // replaces the null version wherever it is
@@ -283,9 +284,10 @@ func TestLargeVersionsKeepTheirRows(t *testing.T) {
 			t.Errorf("removing what is in front of it wrote %d bytes", n)
 		}
 	}
-	if k := m.must(get("bkt", "k")).GetKey().Key; k.VersionId != first || len(k.Blocks) != 2000 || k.Meta.GetTags()["a"] != "b" {
-		t.Errorf("%s has %d blocks, want those of %s", k.VersionId, len(k.Blocks), first)
-	}
+	current := m.must(get("bkt", "k")).GetKey().Key
+	wantEqual(t, "current version", current.VersionId, first)
+	wantEqual(t, "blocks", len(current.Blocks), 2000)
+	wantEqual(t, "tag", current.Meta.GetTags()["a"], "b")
 }
 
 // A change of tags or ACL can name a generation. It fails if the key has been written since.

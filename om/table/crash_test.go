@@ -167,7 +167,7 @@ func TestBarrierFailsForGood(t *testing.T) {
 			t.Error("a later barrier succeeded")
 		}
 		if err := db.Close(); err == nil {
-			t.Error("close did not tell")
+			t.Error("Close does not report the earlier failure")
 		}
 		db = open(t, dir)
 		if index, _ := db.Applied(); index != 5 && synced[len(synced)-1] != filepath.Base(dir) {

@@ -30,7 +30,7 @@ func FuzzKeyRow(f *testing.F) {
 	f.Fuzz(func(t *testing.T, v []byte) {
 		h, _, rest, err := split(v)
 		if err == nil && len(h)+len(rest) > len(v) {
-			t.Error("more came out than went in")
+			t.Errorf("split returns %d bytes of a row of %d", len(h)+len(rest), len(v))
 		}
 		_ = head(v, &ompb.KeyInfo{}) // may return an error, but must not panic
 	})

@@ -126,8 +126,13 @@ func TestOlderViewDoesNotFillTheCache(t *testing.T) {
 	}
 	h.add(key, []byte("new"), 3)
 	h.share(key, &ompb.ContainerInfo{}, 1)
-	if row, ok := h.get(key, 3); !ok || string(row.value) != "new" || row.decoded != nil {
-		t.Errorf("after a read of the newest view, the cache has %+v", row)
+	switch row, ok := h.get(key, 3); {
+	case !ok:
+		t.Error("the cache lacks the row that the newest view has read")
+	case string(row.value) != "new":
+		t.Errorf(`the cache has %q, want "new"`, row.value)
+	case row.decoded != nil:
+		t.Errorf("the cache has the message of the older view: %v", row.decoded)
 	}
 	if row, ok := h.get(key, 1); ok {
 		t.Errorf("the older view finds %q in the cache", row.value)

@@ -70,12 +70,12 @@ func TestCommitMovesApplied(t *testing.T) {
 		t.Error("a view sees a later commit")
 	}
 	if value(db, "a") != "1" {
-		t.Error("lost")
+		t.Errorf(`the committed row is %q, want "1"`, value(db, "a"))
 	}
 	tx := db.Update()
 	tx.SetMeta("a", []byte("2"))
 	if string(tx.Meta("a")) != "2" {
-		t.Error("own write not seen")
+		t.Error("a transaction does not see its own write")
 	}
 	if err := tx.Commit(7, 1); err == nil {
 		t.Error("committed at the applied index")
@@ -111,7 +111,7 @@ func TestOpenGoesBackToTheCheckpoint(t *testing.T) {
 		t.Fatal(err)
 	}
 	if value(db, "a") != "2" || value(db, "b") != "3" {
-		t.Error("replayed state differs")
+		t.Errorf("after the replay, a is %q and b is %q, want 2 and 3", value(db, "a"), value(db, "b"))
 	}
 	closed(t, db)
 	db = open(t, dir)
@@ -347,8 +347,11 @@ func TestExportImportReplace(t *testing.T) {
 	set(t, source, 42, "last", "row")
 	var stream bytes.Buffer
 	view := source.View()
-	if err := view.Export(&stream); view.Index() != 42 || view.Term() != 1 || err != nil {
-		t.Fatal(view.Index(), view.Term(), err)
+	if err := view.Export(&stream); err != nil {
+		t.Fatalf("export: %v", err)
+	}
+	if got, want := (position{view.Index(), view.Term()}), (position{42, 1}); got != want {
+		t.Fatalf("exported at %+v, want %+v", got, want)
 	}
 	view.Discard()
 	for _, cut := range []int{0, 7, 30, 1000, stream.Len() - 1} {
@@ -369,8 +372,12 @@ func TestExportImportReplace(t *testing.T) {
 	old := open(t, dir)
 	set(t, old, 1, "old", "1")
 	closed(t, old)
-	if index, term, err := Import(fresh, &stream, small()); index != 42 || term != 1 || err != nil {
-		t.Fatal(index, term, err)
+	index, term, err := Import(fresh, &stream, small())
+	if err != nil {
+		t.Fatalf("import: %v", err)
+	}
+	if got, want := (position{index, term}), (position{42, 1}); got != want {
+		t.Fatalf("imported at %+v, want %+v", got, want)
 	}
 	if err := Replace(dir, fresh); err != nil {
 		t.Fatal(err)
@@ -380,8 +387,14 @@ func TestExportImportReplace(t *testing.T) {
 	if db.durable != (position{42, 1}) {
 		t.Errorf("durable %v", db.durable)
 	}
-	if value(db, "old") != "" || value(db, "last") != "row" || !maps.Equal(all(db), all(source)) {
-		t.Error("rows differ")
+	if got := value(db, "old"); got != "" {
+		t.Errorf("a row of the replaced database is left: %q", got)
+	}
+	if got := value(db, "last"); got != "row" {
+		t.Errorf(`the last row is %q, want "row"`, got)
+	}
+	if got, want := all(db), all(source); !maps.Equal(got, want) {
+		t.Errorf("the %d imported rows differ from the %d of the source", len(got), len(want))
 	}
 }
 
@@ -507,8 +520,20 @@ func TestKeyRowReadings(t *testing.T) {
 			t.Errorf("%d pieces: %v", pieces, got)
 		}
 		head := Keys.Head(tx, ObjectKey(5, info.Key))
-		if head.Key != info.Key || head.Size != 9 || head.Blocks != nil || head.Meta.Tags != nil || head.Meta.StorageClass != "X" {
-			t.Errorf("head: %v", head)
+		if head.Key != info.Key {
+			t.Errorf("key of the head: got %v, want %v", head.Key, info.Key)
+		}
+		if head.Size != 9 {
+			t.Errorf("size of the head: got %v, want %v", head.Size, 9)
+		}
+		if head.Meta.StorageClass != "X" {
+			t.Errorf("storage class of the head: got %v, want %v", head.Meta.StorageClass, "X")
+		}
+		if head.Blocks != nil {
+			t.Errorf("the head has %d blocks, want none", len(head.Blocks))
+		}
+		if head.Meta.Tags != nil {
+			t.Errorf("the head has the tags %v, want none", head.Meta.Tags)
 		}
 		bodies := 0
 		for range bodyRows.Scan(tx, nil, nil) {
@@ -614,7 +639,7 @@ func FuzzImport(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		dir := filepath.Join(t.TempDir(), "x")
 		if _, _, err := Import(dir, bytes.NewReader(b), small()); err == nil && len(b) < 37 {
-			t.Error("imported almost nothing")
+			t.Errorf("Import accepts %d bytes, which are too few for an export", len(b))
 		}
 	})
 }

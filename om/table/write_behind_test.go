@@ -98,11 +98,11 @@ func TestWhatWaitsForAWrite(t *testing.T) {
 				go func() { result <- succeeds(db) }()
 				synctest.Wait()
 				if len(result) > 0 {
-					t.Error("it did not wait")
+					t.Errorf("%s did not wait for the pending write", name)
 				}
 				close(proceed)
 				if !<-result {
-					t.Error("it failed")
+					t.Errorf("%s failed after the pending write", name)
 				}
 			})
 		})

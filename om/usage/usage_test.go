@@ -37,8 +37,14 @@ func TestTheLargestBucketIsFoundAndKept(t *testing.T) {
 	c := &Collector{Node: node}
 	for i, want := range []string{"b0000", "b0000", "b2000", "b2000", "b2000"} {
 		list, err := raftnode.Read(node, c.buckets)
-		if err != nil || len(list) != maxBuckets || list[0].Name != want {
-			t.Fatalf("collection %d: %d buckets, the first is %v; %v", i, len(list), list[:min(len(list), 1)], err)
+		if err != nil {
+			t.Fatalf("collection %d: %v", i, err)
+		}
+		if len(list) != maxBuckets {
+			t.Fatalf("collection %d has %d buckets, want %d", i, len(list), maxBuckets)
+		}
+		if list[0].Name != want {
+			t.Fatalf("collection %d begins with %s, want %s", i, list[0].Name, want)
 		}
 	}
 }

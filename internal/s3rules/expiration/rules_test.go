@@ -98,8 +98,14 @@ func TestJudge(t *testing.T) {
 		{"markers are not for objects", []*Rule{{Id: "r", Enabled: true, ExpireDeleteMarker: &yes}}, current, Verdict{}},
 	} {
 		got := Judge(&Config{Rules: c.rules}, &c.v, Calendar{})
-		if got.Action != c.want.Action || !got.Due.Equal(c.want.Due) || got.Rule != c.want.Rule {
-			t.Errorf("%s: %+v, want %+v", c.name, got, c.want)
+		if got.Action != c.want.Action {
+			t.Errorf("%s: action %v, want %v", c.name, got.Action, c.want.Action)
+		}
+		if !got.Due.Equal(c.want.Due) {
+			t.Errorf("%s: due at %v, want %v", c.name, got.Due, c.want.Due)
+		}
+		if got.Rule != c.want.Rule {
+			t.Errorf("%s: rule %q, want %q", c.name, got.Rule, c.want.Rule)
 		}
 	}
 }
