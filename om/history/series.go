@@ -13,16 +13,17 @@ const seriesPause = time.Minute
 // series counts the removals of each user until that user pauses, however slow the removals are. Only objects that
 // existed at the start of a series count, so that temporary objects do not add up.
 type series struct {
-	latest map[string]*ompb.ChangeSet // by user
+	latest map[string]*ompb.ChangeSet // by ChangeSet.User
 	large  []*ompb.ChangeSet          // that may be a mass change or a routine, the oldest first
 }
 
 // add counts a removal that was made at a raft index. The bucket got the object at the index added.
 func (s *series) add(r *ompb.Removal, added, index uint64) {
-	a := s.latest[r.User]
+	user := ompb.UserName(r.User)
+	a := s.latest[user]
 	if a == nil || r.TimeNs-a.LastNs > int64(seriesPause) {
-		a = &ompb.ChangeSet{User: ompb.UserName(r.User), FirstIndex: index, FirstNs: r.TimeNs}
-		s.latest[r.User] = a
+		a = &ompb.ChangeSet{User: user, FirstIndex: index, FirstNs: r.TimeNs}
+		s.latest[user] = a
 	} else if added >= a.FirstIndex { // the object was written during the series, and may be a temporary one
 		return
 	}
