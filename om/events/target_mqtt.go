@@ -72,10 +72,18 @@ func (t *mqttTarget) connect(ctx context.Context) (err error) {
 		if a, ok := response.(*packets.ConnackPacket); !ok {
 			return errors.New("the broker did not answer the connection request")
 		} else if a.ReturnCode != packets.Accepted {
-			return packets.ConnErrors[a.ReturnCode]
+			return mqttRefusal(a.ReturnCode)
 		}
 		return nil
 	})
+}
+
+// mqttRefusal returns the error for a refused connection. The library knows only the codes of MQTT 3.1.1.
+func mqttRefusal(code byte) error {
+	if err := packets.ConnErrors[code]; err != nil {
+		return err
+	}
+	return fmt.Errorf("the broker refused the connection with code %d", code)
 }
 
 // exchange sends the messages and reads their acknowledgements.
