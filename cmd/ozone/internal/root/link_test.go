@@ -6,8 +6,26 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/mini-ozone/mini-ozone/standalone"
 )
+
+// The first page of the volume ends with a bucket whose name in S3 sorts after the bucket with the snapshot.
+func TestVolumeDeletionFindsSnapshotsAfterALink(t *testing.T) {
+	c, om := connect(t, ozonetest.Start(t))
+	om.edit = func(r *ompb.Response) {
+		if page := r.GetBuckets(); len(page.GetBuckets()) > 1 {
+			page.Buckets = page.Buckets[:1]
+			page.Truncated = true
+		}
+	}
+	w := &compromise{T: t, c: c}
+	w.ozone("fs -mkdir -p /prod/first /prod/second", "", 0)
+	w.ozone("sh bucket link prod/first s3v/third", "", 0)
+	w.ozone("sh snapshot create prod/second kept", "", 0)
+	w.ozone("sh volume delete -r -y prod", "", 255, "has 1 snapshot")
+	w.ozone("sh bucket info prod/first", "", 0)
+}
 
 // The bucket gets a name in S3 that another bucket has in the same volume, so mixing up the names reaches wrong data.
 func TestLinkKeepsTheTwoNamesApart(t *testing.T) {

@@ -141,21 +141,7 @@ func newVolumeDeleteCommand(s *cli.Session) *cobra.Command {
 
 // checkNoSnapshotsInVolume returns an error if a bucket has snapshots, so that the others are not deleted in vain.
 func checkNoSnapshotsInVolume(ctx context.Context, volume string, c cli.Cluster) error {
-	o := client.ListBucketsOptions{Volume: volume, Limit: cli.ListPage}
-	for more := true; more; {
-		page, truncated, err := c.ListBuckets(ctx, o)
-		if err != nil {
-			return err
-		}
-		for _, b := range page {
-			if err := checkNoSnapshots(b); err != nil {
-				return err
-			}
-			o.After = b.Name
-		}
-		more = truncated
-	}
-	return nil
+	return cli.Buckets(ctx, c, volume, "").Each(checkNoSnapshots)
 }
 
 // deleteBuckets deletes every bucket of the volume, page by page. It fails with BUCKET_NOT_EMPTY if
