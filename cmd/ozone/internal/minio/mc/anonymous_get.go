@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -31,8 +32,8 @@ func (s *session) listAnonymous(ctx context.Context, t target) error {
 	if err != nil {
 		return err
 	}
-	if len(public.Folders) > 0 {
-		public.More = false // public folders set More too, but get their own lines
+	if public.More && len(public.Folders) > 0 { // public folders set More too, but get their own lines
+		public.More = !foldersExplainAll(ctx, t, public)
 	}
 	names := map[string]string{"download": "readonly", "upload": "writeonly", "public": "readwrite", "custom": "custom"}
 	for _, folder := range append([]authz.PublicAccess{public.PublicAccess}, public.Folders...) {
@@ -46,6 +47,41 @@ func (s *session) listAnonymous(ctx context.Context, t target) error {
 		}
 	}
 	return nil
+}
+
+// foldersExplainAll reports whether nothing is public but the plain rights at the prefix and in its folders. A right
+// under a condition is more than that, for example. If the policy cannot be read, the answer is false.
+func foldersExplainAll(ctx context.Context, t target, public api.PublicAccess) bool {
+	if public.ByACL || public.ByObjectACL {
+		return false
+	}
+	content, err := t.GetBucketPolicy(ctx, t.bucket)
+	if err != nil {
+		return false
+	}
+	// The folders are closed in a copy of the policy, the inner ones first, so that they do not count for the outer.
+	policy := []byte(content)
+	for _, folder := range slices.Backward(public.Folders) {
+		if mayAllowMore(policy, t.bucket, folder.Prefix) {
+			return false
+		}
+		if policy, err = authz.SetPublicRights(policy, t.bucket, folder.Prefix, authz.Rights{}); err != nil {
+			return false
+		}
+	}
+	return !mayAllowMore(policy, t.bucket, public.Prefix)
+}
+
+// mayAllowMore reports whether a policy may make more public below a prefix than the plain rights of that prefix.
+func mayAllowMore(policy []byte, bucket, prefix string) bool {
+	if len(policy) == 0 {
+		return false
+	}
+	parsed, err := authz.Parse(policy, "")
+	if err != nil {
+		return true
+	}
+	return authz.Bucket{Name: bucket, Policy: parsed}.PublicAccess(prefix, nil).More
 }
 
 // accessWord returns the word of "anonymous set" that means exactly this access, or "custom".

@@ -184,6 +184,24 @@ func TestAnonymousAccessInAnotherKindOfStore(t *testing.T) {
 	p.fails("anonymous set none other/photos/docs/old/", "anyone can still list and download")
 }
 
+func TestPublicFoldersHideNoOtherRightsInTheList(t *testing.T) {
+	p := newPhotos(t)
+	wantList := func(want string) {
+		t.Helper()
+		p.must("anonymous set download s/photos/docs/")
+		p.must("anonymous set public s/photos/docs/old/")
+		if got := p.must("anonymous list s/photos"); got != want {
+			t.Errorf("got the list %q, want %q", got, want)
+		}
+	}
+	const folders = "photos/docs/* => readonly\nphotos/docs/old/* => readwrite\n"
+	wantList(folders)
+
+	p.setStatements(`{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"ARN/*",` +
+		`"Condition":{"StringLike":{"aws:Referer":"x*"}}}`)
+	wantList("photos/* => custom\n" + folders)
+}
+
 func TestAnonymousUploadsAreDescribed(t *testing.T) {
 	p := newPhotos(t)
 	p.must("anonymous set upload s/photos/in/")
