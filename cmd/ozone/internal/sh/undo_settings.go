@@ -46,7 +46,8 @@ func (u *undo) undoSettings(ctx context.Context, o *outcome) error {
 		fmt.Fprintf(u.s.Out, "Setting %q, changed %s by %s, %s.\n", step.Setting,
 			dayAndTime(time.Unix(0, step.ChangedNs), time.Now()), cli.OneLine(strings.Join(step.Users, " and ")),
 			o.countSetting(step))
-		isReverted := !dryRun && step.Stays == ""
+		wasTried := !dryRun && step.Stays == ""
+		isReverted := wasTried && step.Error == nil
 		if isReverted && step.Setting == bucketsetting.Rules {
 			fmt.Fprintf(u.s.Out, "To send what was written under the other rules: ozone replicate resync %s\n",
 				u.bucket.Name)
