@@ -15,8 +15,17 @@ func notes(t *testing.T, version string) (string, error) {
 // TestNotes: a version has its own section of the changelog as its notes, and without one there is no release.
 func TestNotes(t *testing.T) {
 	first, err := notes(t, "v1.0.0")
-	if err != nil || !strings.HasPrefix(first, "### ") || strings.Contains(first, "\n## ") || len(first) < 1000 {
-		t.Errorf("v1.0.0: %v\n%.300s", err, first)
+	if err != nil {
+		t.Fatalf("v1.0.0: %v\n%.300s", err, first)
+	}
+	if !strings.HasPrefix(first, "### ") {
+		t.Errorf("the notes begin with %.100q, want a heading of level 3", first)
+	}
+	if _, next, found := strings.Cut(first, "\n## "); found {
+		t.Errorf("the notes go on with the section %.100q, want only one version", next)
+	}
+	if len(first) < 1000 {
+		t.Errorf("the notes have %d bytes, want at least 1000", len(first))
 	}
 	if candidate, err := notes(t, "v1.0.0-rc.1"); err != nil || candidate != first {
 		t.Errorf("v1.0.0-rc.1: %v\n%.300s", err, candidate)

@@ -90,8 +90,14 @@ func TestWithoutPatch(t *testing.T) {
 		return cmd
 	}
 	out, err := ozone("server a b --address 127.0.0.1:0").CombinedOutput()
-	if created, _ := os.ReadDir(home); err == nil || !bytes.Contains(out, []byte(`"make"`)) || len(created) > 0 {
-		t.Errorf("secure mode must refuse, name make and create nothing: %v, %s, %v", err, out, created)
+	if err == nil {
+		t.Errorf("secure mode has started, want a refusal: %s", out)
+	}
+	if !bytes.Contains(out, []byte(`"make"`)) {
+		t.Errorf("got %q, want the advice to run make", out)
+	}
+	if created, _ := os.ReadDir(home); len(created) > 0 {
+		t.Errorf("the refused start has created %v, want nothing", created)
 	}
 	om := " -D ozone.om.address=" + closedPort(t)
 	start := func() (stop func()) {

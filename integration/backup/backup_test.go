@@ -198,14 +198,14 @@ func TestFireInACluster(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
-	place := "http://vault:vault-secret@" + startVault(t) + "/vault/store"
+	repository := "http://vault:vault-secret@" + startVault(t) + "/vault/store"
 	options := func(name, omDir string) harness.Options {
 		check(t, os.MkdirAll(filepath.Join(dir, name), 0o700))
 		return harness.Options{Kind: harness.Separate, Dir: filepath.Join(dir, name), OMs: 3, Gateways: 2,
 			Conf: map[string]string{
 				"ozone.security.enabled": "true", "ozone.admin.key.file": omDir + "/admin.key",
 				"ozone.om.s3.secret.key.file": omDir + "/secret.key", "ozone.s3g.sse.key.file": omDir + "/sse.key",
-				"mini.backup.to": place, "mini.backup.password": "correct-horse", "mini.backup.interval": "1s",
+				"mini.backup.to": repository, "mini.backup.password": "correct-horse", "mini.backup.interval": "1s",
 				"mini.backup.address": "127.0.0.1:0", "hdds.scm.replication.thread.interval": "1s"}}
 	}
 	keys := t.TempDir()
@@ -217,13 +217,13 @@ func TestFireInACluster(t *testing.T) {
 	admin := old.Admin(t)
 	p := newPhotos(admin, old.Endpoint)
 	p.add(old.Endpoint, 10<<20, 4<<10)
-	admin.AwaitOutput("backup verify "+place, "10 MiB were read")
+	admin.AwaitOutput("backup verify "+repository, "10 MiB were read")
 	admin.AwaitStatus("locked")
-	admin.Run("backup run "+place, "Backed up")
+	admin.Run("backup run "+repository, "Backed up")
 	old.Kill()
 
 	omDir := filepath.Join(dir, "new", "om1")
-	harness.NewOperator(t, "-D", backupPassword).Run("backup restore "+place+" --id om1 --om-dir "+omDir, "2 versions")
+	harness.NewOperator(t, "-D", backupPassword).Run("backup restore "+repository+" --id om1 --om-dir "+omDir, "2 versions")
 	check(t, os.WriteFile(omDir+"/admin.key", fmt.Appendf(nil, "%064x\n", rand.Uint64()), 0o600))
 	restored := harness.Start(t, options("new", omDir))
 	admin = restored.Admin(t)
@@ -295,7 +295,7 @@ func TestHiddenAndForgedPoints(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	ctx, dir, address := t.Context(), t.TempDir(), startVault(t)
-	place := "http://vault:vault-secret@" + address + "/vault/all/store"
+	repository := "http://vault:vault-secret@" + address + "/vault/all/store"
 	thief, err := minio.New(address, &minio.Options{Creds: credentials.NewStaticV4("vault", "vault-secret", "")})
 	check(t, err)
 	store := harness.StartServer(t, dir+"/old", "-D", "ozone.security.enabled=true")
@@ -303,7 +303,7 @@ func TestHiddenAndForgedPoints(t *testing.T) {
 	p := newPhotos(admin, store.Endpoint)
 	for range 2 {
 		p.add(store.Endpoint, 100<<10)
-		admin.Run("backup run --without-keys --new "+place, "Backed up")
+		admin.Run("backup run --without-keys --new "+repository, "Backed up")
 	}
 	newest := func(folder string) (key string) {
 		for o := range thief.ListObjectsIter(ctx, "vault", minio.ListObjectsOptions{Prefix: "all/store/" + folder, Recursive: true}) {
@@ -312,7 +312,7 @@ func TestHiddenAndForgedPoints(t *testing.T) {
 		}
 		return key
 	}
-	point, pack, points := newest("points/"), newest("packs/"), admin.Run("backup list --all "+place)
+	point, pack, points := newest("points/"), newest("packs/"), admin.Run("backup list --all "+repository)
 	put := func(key string) {
 		_, err := thief.PutObject(ctx, "vault", key, strings.NewReader("junk"), 4, minio.PutObjectOptions{DisableContentSha256: true})
 		check(t, err)
@@ -327,45 +327,45 @@ func TestHiddenAndForgedPoints(t *testing.T) {
 	}
 	for _, folder := range []string{path.Dir(point), "all/store/points", "all/store", "all", path.Dir(pack), "all/store/packs"} {
 		put(folder)
-		admin.Refuses("backup verify "+place, "/vault/"+folder+" has the name of a folder")
+		admin.Refuses("backup verify "+repository, "/vault/"+folder+" has the name of a folder")
 		check(t, thief.RemoveObject(ctx, "vault", folder, minio.RemoveObjectOptions{}))
 		removeVersions(folder, false)
-		commands := []string{"verify " + place}
+		commands := []string{"verify " + repository}
 		if !strings.Contains(folder, "packs") {
-			commands = append(commands, "list "+place, "restore "+place+" "+dir+"/new")
+			commands = append(commands, "list "+repository, "restore "+repository+" "+dir+"/new")
 		}
 		for _, command := range commands {
 			admin.Refuses("backup "+command, "/vault/"+folder+" has the name of a folder")
 		}
 		removeVersions(folder, true)
 	}
-	admin.Run("backup verify "+place, "2 restore points can be restored")
+	admin.Run("backup verify "+repository, "2 restore points can be restored")
 
 	const future = "-9999-20991231T000000.000000Z"
 	for _, number := range []string{"/000000", "/000001", "/000002"} {
 		put(path.Dir(point) + number + future)
 	}
-	if got := admin.Run("backup list --all " + place); got != points {
+	if got := admin.Run("backup list --all " + repository); got != points {
 		t.Errorf("with junk, the points are\n%s\nand not\n%s", got, points)
 	}
 	// Only the first has the number of a true point. The others could be damaged ones.
-	admin.Refuses("backup verify "+place, "2 of 4 restore points are damaged")
+	admin.Refuses("backup verify "+repository, "2 of 4 restore points are damaged")
 	put(strings.Replace(point, "/000000-", "/000001-", 1)) // as if the newest point were damaged
-	admin.Refuses("backup verify "+place, "3 of 5 restore points are damaged")
+	admin.Refuses("backup verify "+repository, "3 of 5 restore points are damaged")
 
 	put(path.Dir(point)) // The backup goes on, and says what is wrong.
-	admin.Refuses("backup run --without-keys "+place, "has the name of a folder")
+	admin.Refuses("backup run --without-keys "+repository, "has the name of a folder")
 	if newest("points/") <= point {
 		t.Error("no point was added")
 	}
-	admin.Run("backup restore --incomplete "+place+" "+dir+"/new", "2 versions")
+	admin.Run("backup restore --incomplete "+repository+" "+dir+"/new", "2 versions")
 }
 
 // A store that lists all it has must not be mistrusted, or one locked object would spoil a backup for years.
 func TestNamesOfFoldersAreHarmlessElsewhere(t *testing.T) {
 	t.Parallel()
 	dir, address := t.TempDir(), strings.TrimPrefix(harness.StartServer(t, t.TempDir()).Endpoint, "http://")
-	place := "http://vault:vault-secret@" + address + "/vault/all/store"
+	repository := "http://vault:vault-secret@" + address + "/vault/all/store"
 	thief, err := minio.New(address, &minio.Options{Creds: credentials.NewStaticV4("vault", "vault-secret", "")})
 	check(t, err)
 	check(t, thief.MakeBucket(t.Context(), "vault", minio.MakeBucketOptions{ObjectLocking: true}))
@@ -375,7 +375,7 @@ func TestNamesOfFoldersAreHarmlessElsewhere(t *testing.T) {
 	}
 	put("all")
 	admin := harness.StartServer(t, dir+"/old").Admin(t, "-D", backupPassword)
-	admin.Run("backup run --new "+place, "Backed up")
+	admin.Run("backup run --new "+repository, "Backed up")
 	for _, name := range []string{"", "/points", "/points/1", "/packs/1"} {
 		put("all/store" + name)
 	}
@@ -383,8 +383,8 @@ func TestNamesOfFoldersAreHarmlessElsewhere(t *testing.T) {
 		put("all/store/key")
 		put("all/store/key.copy")
 	}
-	admin.Run("backup verify "+place, "1 restore point can be restored")
-	admin.Run("backup restore " + place + " " + dir + "/new")
+	admin.Run("backup verify "+repository, "1 restore point can be restored")
+	admin.Run("backup restore " + repository + " " + dir + "/new")
 }
 
 // startVault starts a store with the bucket "vault", which has object lock, and returns its address. It is the real
@@ -465,7 +465,7 @@ func TestRehearsal(t *testing.T) {
 	restored.Run("backup resume --force")
 }
 
-// The store is restored from a copy of the backup, and is going to write to the place that its original still uses.
+// The store is restored from a copy of the backup, and is going to write to the repository that its original still uses.
 func TestResumeLooksAtBothPlaces(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -619,9 +619,17 @@ func TestCheckFindsObjectsOfAnotherKeyWithTheSameID(t *testing.T) {
 		admin := store.Admin(t)
 		if i == 0 {
 			admin.Run("admin check")
-		} else if out, err := admin.Try("admin check"); err == nil || strings.Count(out, "docs") != 1 ||
-			!strings.Contains(out, fmt.Sprint("docs", i-1)) {
-			t.Errorf("the check must name only the object of the previous start: %v\n%s", err, out)
+		} else {
+			out, err := admin.Try("admin check")
+			if err == nil {
+				t.Errorf("the check has passed, want a failure:\n%s", out)
+			}
+			if n := strings.Count(out, "docs"); n != 1 {
+				t.Errorf("the check names %d objects, want 1:\n%s", n, out)
+			}
+			if want := fmt.Sprint("docs", i-1); !strings.Contains(out, want) {
+				t.Errorf("want %s from the previous start in:\n%s", want, out)
+			}
 		}
 		check(t, store.Stop())
 	}

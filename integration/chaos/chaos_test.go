@@ -51,8 +51,9 @@ func TestScheduleIsReplayable(t *testing.T) {
 		}
 		came[e.kind]++
 		for _, v := range e.victims {
-			if r := s.roles[v]; e.kind == WipeOM && r != om || (e.kind == WipeNode || e.kind == Flip) && r != datanode {
-				t.Errorf("%v", e)
+			want, isLimited := map[Kind]role{WipeOM: om, WipeNode: datanode, Flip: datanode}[e.kind]
+			if isLimited && s.roles[v] != want {
+				t.Errorf("%v strikes the role %v, want %v", e, s.roles[v], want)
 			}
 		}
 	}

@@ -18,18 +18,18 @@ import (
 )
 
 // The figures of issue 4 are bounds in the long form (-chaos.strict), on a machine that
-// does nothing else. The short form prints them and has room for a busy machine.
+// does nothing else. The short form prints them and allows for a busy machine.
 var (
 	strict    = flag.Bool("chaos.strict", false, "hold the measurements against the figures of reliability.md §4")
 	lostBytes = flag.Int64("chaos.lost", 48<<20, "bytes of objects in TestDatanodeLost")
 )
 
-// bound returns the limit of a measurement: target in the long form, otherwise room.
-func bound(target, room time.Duration) time.Duration {
+// bound returns the limit of a measurement: target in the long form, otherwise lenient.
+func bound(target, lenient time.Duration) time.Duration {
 	if *strict {
 		return target
 	}
-	return room
+	return lenient
 }
 
 // start starts a cluster for a measurement.

@@ -188,9 +188,14 @@ func readSlowly(t *testing.T, s *s3, key string, want []byte) *slowReader {
 	}
 	t.Cleanup(func() { _ = resp.Body.Close() })
 	first := make([]byte, 1<<20)
-	if _, err := io.ReadFull(resp.Body, first); err != nil || resp.StatusCode != http.StatusOK ||
-		!bytes.Equal(first, want[:len(first)]) {
-		t.Fatalf("%s: %s %v", key, resp.Status, err)
+	if resp.StatusCode != http.StatusOK {
+		t.Fatalf("%s: got %s, want 200", key, resp.Status)
+	}
+	if _, err := io.ReadFull(resp.Body, first); err != nil {
+		t.Fatalf("%s: %v", key, err)
+	}
+	if !bytes.Equal(first, want[:len(first)]) {
+		t.Fatalf("%s: the first %d bytes differ from the stored ones", key, len(first))
 	}
 	return &slowReader{key, resp.Body, want[len(first):]}
 }

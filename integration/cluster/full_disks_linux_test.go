@@ -26,35 +26,35 @@ func TestClusterWorksWithoutAFreeByte(t *testing.T) {
 	if harness.InOwnMounts(t) {
 		return
 	}
-	c := newLineCluster(t, 2, 2, 2)
-	everywhere := func(steps ...func(*lineMachine)) {
+	c := newServerCluster(t, 2, 2, 2)
+	everywhere := func(steps ...func(*serverMachine)) {
 		for _, step := range steps {
 			for _, m := range c.all {
 				step(m)
 			}
 		}
 	}
-	start := func(m *lineMachine) { m.start(c.line()) }
-	refuses := func(m *lineMachine) { m.awaitUploadStatus(http.StatusInsufficientStorage) }
+	start := func(m *serverMachine) { m.start(c.line()) }
+	refuses := func(m *serverMachine) { m.awaitUploadStatus(http.StatusInsufficientStorage) }
 	everywhere(start)
 	c.wantServing(c.all...)
 	c.all[0].createUserAndBucket()
-	everywhere((*lineMachine).write, (*lineMachine).fillDisks, refuses, (*lineMachine).readAll)
+	everywhere((*serverMachine).write, (*serverMachine).fillDisks, refuses, (*serverMachine).readAll)
 
-	crash, stop := func() { everywhere((*lineMachine).Crash) }, func() { c.stopTogether(c.all...) }
+	crash, stop := func() { everywhere((*serverMachine).Crash) }, func() { c.stopTogether(c.all...) }
 	for _, end := range []func(){crash, stop, crash} {
 		end()
-		everywhere((*lineMachine).fillDisks, start)
+		everywhere((*serverMachine).fillDisks, start)
 		c.wantServing(c.all...)
-		everywhere(refuses, (*lineMachine).readAll)
+		everywhere(refuses, (*serverMachine).readAll)
 	}
 
-	accepts := func(m *lineMachine) { m.awaitUploadStatus(http.StatusOK) }
-	everywhere((*lineMachine).freeDisks, accepts, (*lineMachine).readAll)
+	accepts := func(m *serverMachine) { m.awaitUploadStatus(http.StatusOK) }
+	everywhere((*serverMachine).freeDisks, accepts, (*serverMachine).readAll)
 }
 
 // fillDisks allocates all free blocks to a file.
-func (m *lineMachine) fillDisks() {
+func (m *serverMachine) fillDisks() {
 	for _, d := range m.Disks {
 		f, err := os.OpenFile(filepath.Join(d.Dir(), "filler"), os.O_CREATE|os.O_WRONLY, 0o600)
 		check(m.t, err)
@@ -66,14 +66,14 @@ func (m *lineMachine) fillDisks() {
 	}
 }
 
-func (m *lineMachine) freeDisks() {
+func (m *serverMachine) freeDisks() {
 	for _, d := range m.Disks {
 		check(m.t, os.Remove(filepath.Join(d.Dir(), "filler")))
 	}
 }
 
 // awaitUploadStatus repeats an upload until it gets the HTTP status.
-func (m *lineMachine) awaitUploadStatus(want int) {
+func (m *serverMachine) awaitUploadStatus(want int) {
 	m.t.Helper()
 	testenv.EventuallyWithin(m.t, time.Minute, m.Name+" answers "+http.StatusText(want), func() (any, bool) {
 		_, err := m.s3().PutObject(m.t.Context(), "bucket", "new", strings.NewReader("x"), 1, minio.PutObjectOptions{})

@@ -30,16 +30,16 @@ func TestGrowthPause(t *testing.T) {
 			pause := growthPause(t, disks)
 			t.Logf("with %d objects, S3 is back after %.1f s", *growthKeys, pause.Seconds())
 			if pause > time.Minute {
-				t.Error("docs/tutorials/cluster.md promises a minute")
+				t.Errorf("S3 has paused for %s, want at most the minute that docs/tutorials/cluster.md promises", pause)
 			}
 		})
 	}
 }
 
 func growthPause(t *testing.T, disks int) time.Duration {
-	c := newLineCluster(t)
+	c := newServerCluster(t)
 	c.diskBytes = 8 << 30
-	server, others := c.addMachine(disks), []*lineMachine{c.addMachine(2), c.addMachine(2)}
+	server, others := c.addMachine(disks), []*serverMachine{c.addMachine(2), c.addMachine(2)}
 	server.start(server.Folders())
 	c.wantServing(server)
 	body := make([]byte, 100)
@@ -61,10 +61,12 @@ func growthPause(t *testing.T, disks int) time.Duration {
 	return time.Since(began)
 }
 
-func (m *lineMachine) load() *meter.Load { return meter.NewLoad("http://"+m.Host+":9000/bucket/", 64) }
+func (m *serverMachine) load() *meter.Load {
+	return meter.NewLoad("http://"+m.Host+":9000/bucket/", 64)
+}
 
 // fill creates a public bucket, with objects whose keys are the numbers from 1 to count.
-func (m *lineMachine) fill(count int64, body []byte) {
+func (m *serverMachine) fill(count int64, body []byte) {
 	m.await("mc mb store/bucket")
 	m.await("mc anonymous set public store/bucket")
 	load := m.load()

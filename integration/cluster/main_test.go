@@ -1,4 +1,4 @@
-// Package cluster tests stores on several machines: outages, lost oms, upgrades, and the cluster from one line.
+// Package cluster tests stores on several machines: outages, lost oms, upgrades, and the cluster from one command.
 package cluster
 
 import (

@@ -28,11 +28,11 @@ func TestServerUpgradesWithItsBackup(t *testing.T) {
 			t.Log("that release has only clusters of separate servers")
 			continue
 		}
-		t.Run(name, func(t *testing.T) { newLineCluster(t, disks...).upgradeWithBackup(t.TempDir()) })
+		t.Run(name, func(t *testing.T) { newServerCluster(t, disks...).upgradeWithBackup(t.TempDir()) })
 	}
 }
 
-func (c *lineCluster) upgradeWithBackup(repository string) {
+func (c *serverCluster) upgradeWithBackup(repository string) {
 	first, backup := c.all[0], "OZONE_BACKUP_TO="+repository
 	line := "-D mini.backup.interval=5s " + c.line()
 	startAll := func(variables ...string) {
@@ -69,7 +69,7 @@ func (c *lineCluster) upgradeWithBackup(repository string) {
 }
 
 // writeDuring writes through this machine while restart runs. Requests may fail only if there is no other machine.
-func (m *lineMachine) writeDuring(restart func()) {
+func (m *serverMachine) writeDuring(restart func()) {
 	var writer sync.WaitGroup
 	defer writer.Wait()
 	ctx, cancel := context.WithCancel(m.t.Context())

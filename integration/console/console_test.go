@@ -360,9 +360,12 @@ func objectDetails(b *tab, s3 *s3raw.Client) {
 	b.sees("The metadata was saved.")
 	resp := s3.Do(b.t.Context(), http.MethodHead, "/photos/sunset.png", nil)
 	check(b.t, resp.Err)
-	if resp.Header.Get("Cache-Control") != "max-age=60" || resp.Header.Get("X-Amz-Meta-Camera") != "X100" ||
-		resp.Header.Get("Content-Type") != "image/png" {
-		b.t.Errorf("metadata: %v", resp.Header)
+	for name, want := range map[string]string{
+		"Cache-Control": "max-age=60", "X-Amz-Meta-Camera": "X100", "Content-Type": "image/png",
+	} {
+		if got := resp.Header.Get(name); got != want {
+			b.t.Errorf("%s: got %q, want %q", name, got, want)
+		}
 	}
 	closeChangedObject(b)
 }

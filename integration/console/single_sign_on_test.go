@@ -329,8 +329,14 @@ func TestSingleSignOnRedeemsOnlyOwnCodes(t *testing.T) {
 	_, listed, _ := s3raw.New(s.endpoint).Get("/?ozone-signin")
 	var pages []iam.SignInPage
 	check(t, json.Unmarshal(listed, &pages))
-	if len(pages) != 1 || pages[0].Scope != "openid email teams" || strings.Contains(string(listed), signOnSecret) {
-		t.Fatalf("the pages: %s", listed)
+	if len(pages) != 1 {
+		t.Fatalf("got the pages %s, want one", listed)
+	}
+	if want := "openid email teams"; pages[0].Scope != want {
+		t.Fatalf("got the scope %q, want %q", pages[0].Scope, want)
+	}
+	if strings.Contains(string(listed), signOnSecret) {
+		t.Fatalf("the pages reveal the client's secret: %s", listed)
 	}
 	redirect := s.endpoint + pages[0].Redirect
 	for want, person := range map[string]map[string]any{`"Token"`: nil, "another sign-in": {"nonce": "of the victim"}} {

@@ -169,8 +169,14 @@ func testcontainersModule(t *testing.T, image string) {
 		t.Fatal(err)
 	}
 	info, err := c.StatObject(t.Context(), "bucket", "test.txt", minio.StatObjectOptions{})
-	if err != nil || info.Size != int64(len(content)) || info.ContentType != "text/plain" {
-		t.Errorf("%+v %v", info, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if info.Size != int64(len(content)) {
+		t.Errorf("got the size %d, want %d", info.Size, len(content))
+	}
+	if info.ContentType != "text/plain" {
+		t.Errorf("got the content type %q, want text/plain", info.ContentType)
 	}
 }
 

@@ -77,7 +77,7 @@ func TestSeveralDisks(t *testing.T) {
 	}
 	refuses(dir+"/disk{1...4}", "3 of 4 disks are missing")
 	restart(func() {
-		for i := 1; i <= 3; i++ { // the disks are back, in other places
+		for i := 1; i <= 3; i++ { // the disks are back, at other paths
 			check(t, os.Rename(disk(i)+".gone", disk(i%3+1)))
 		}
 	})
@@ -119,14 +119,14 @@ func TestDiskMountedOverADatanode(t *testing.T) {
 	dir := t.TempDir()
 	c := harness.Start(t, harness.Options{Kind: harness.Separate, Dir: dir, Datanodes: 1})
 	node := c.Datanodes[0]
-	place, disk := filepath.Join(dir, node.Name), filepath.Join(dir, "disk")
+	mountPoint, disk := filepath.Join(dir, node.Name), filepath.Join(dir, "disk")
 	check(t, node.Stop())
-	check(t, os.Rename(place, disk))
+	check(t, os.Rename(mountPoint, disk))
 	node.MustStart(t)
-	check(t, os.Rename(place, place+".below"))
-	check(t, os.Rename(disk, place))
+	check(t, os.Rename(mountPoint, mountPoint+".below"))
+	check(t, os.Rename(disk, mountPoint))
 	if err := node.Wait(); harness.ExitCode(err) != 1 ||
-		!strings.Contains(node.Tail(2<<10), place+" is another directory now") {
+		!strings.Contains(node.Tail(2<<10), mountPoint+" is another directory now") {
 		t.Errorf("it ended with %v:\n%s", err, node.Tail(2<<10))
 	}
 	node.MustStart(t)

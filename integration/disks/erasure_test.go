@@ -148,8 +148,14 @@ func refusedWithHalfOfTheDisks(t *testing.T, dirs string) string {
 	out, err := exec.CommandContext(ctx, filepath.Join(harness.Programs(t), "ozone"), "server", dirs,
 		"--address", "127.0.0.1:0", "-D", "ozone.om.address=127.0.0.1:0", "-D", "ozone.security.enabled=false").CombinedOutput()
 	command := regexp.MustCompile(`admin disk recover \S+ \S+`).Find(out)
-	if err == nil || ctx.Err() != nil || command == nil {
-		t.Fatalf("the start with half of the disks: %v\n%s", err, out)
+	if ctx.Err() != nil {
+		t.Fatalf("the server keeps running with half of the disks, want a refusal:\n%s", out)
+	}
+	if err == nil {
+		t.Fatalf("the start with half of the disks has ended without an error, want one:\n%s", out)
+	}
+	if command == nil {
+		t.Fatalf("want the command \"admin disk recover\" in:\n%s", out)
 	}
 	return string(command)
 }

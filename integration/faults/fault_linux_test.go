@@ -29,8 +29,8 @@ func kindsOfDamage() []string { return []string{flip, zeroed, unreadable} }
 
 func (s site) isDamage() bool { return slices.Contains(kindsOfDamage(), s.call) }
 
-// damagePlaces is the number of places at which a file is damaged, from its first byte to its last.
-const damagePlaces = 8
+// damageOffsets is the number of offsets at which a file is damaged, from its first byte to its last.
+const damageOffsets = 8
 
 // site is a kind of call on a kind of file, in one step of the workload.
 type site struct{ step, file, call string }
@@ -38,7 +38,7 @@ type site struct{ step, file, call string }
 // fault is the one thing that goes wrong in a trial. The zero fault never strikes.
 type fault struct {
 	site
-	n       int // the number of the call at this site on one disk, or the place of the damage; from 1
+	n       int // the number of the call at this site on one disk, or of the damaged offset; from 1
 	errno   unix.Errno
 	forGood bool // all later calls on the same disk fail too, if they can get this error
 }
@@ -188,7 +188,7 @@ func (in *injector) offerDamage(pattern string) error {
 			return nil
 		}
 		for _, kind := range kindsOfDamage() {
-			in.seen[site{in.step, file, kind}] = usage{calls: map[string]int{disk: damagePlaces}}
+			in.seen[site{in.step, file, kind}] = usage{calls: map[string]int{disk: damageOffsets}}
 		}
 		if file == in.fault.file && info.Blocks > most {
 			victim, most = path, info.Blocks

@@ -32,7 +32,7 @@ func (s *badSector) fails(call intercept.Call) bool {
 	return call.Kind == "read" && touches
 }
 
-// damage lets the fault strike at one of damagePlaces in a file. The caller holds in.mu.
+// damage lets the fault strike at one of damageOffsets in a file. The caller holds in.mu.
 func (in *injector) damage(path string) (struck bool, err error) {
 	content := damageable(path)
 	if len(content) == 0 {
@@ -45,7 +45,7 @@ func (in *injector) damage(path string) (struck bool, err error) {
 		return false, err
 	}
 	defer f.Close()
-	at := (len(content) - 1) * (in.fault.n - 1) / (damagePlaces - 1)
+	at := (len(content) - 1) * (in.fault.n - 1) / (damageOffsets - 1)
 	start := at / sectorSize * sectorSize
 	switch in.fault.call {
 	case flip:

@@ -36,7 +36,7 @@ func TestProductionTutorial(t *testing.T) {
 	r.follow("tutorials/production.md")
 
 	r.do("ozone sh snapshot create /s3v/photos before-the-attack")
-	r.do("theft=$(date +%FT%T.%NZ)")
+	r.do("compromise=$(date +%FT%T.%NZ)")
 	r.do("echo encrypted | ozone mc pipe app/photos/hello.txt")
 	r.do("echo pay | ozone mc pipe app/photos/ransom.txt")
 	r.follow("guides/ransomware.md")
@@ -48,7 +48,7 @@ func TestProductionTutorial(t *testing.T) {
 	r.do("systemctl stop ozone; on_machine 2; unset OZONE_BACKUP_TO OZONE_BACKUP_PASSWORD")
 	r.follow("guides/restore.md")
 	r.run("https://KEY:SECRET@backup.example.com", repository, "127.0.0.1:9100", r.address(),
-		"--at 10:05", "--at before-the-attack", "--since 10:05", "--since $theft",
+		"--at 10:05", "--at before-the-attack", "--since 10:05", "--since $compromise",
 		"ozone backup resume", "until ozone backup resume; do sleep 1; done") // as the page says
 }
 

@@ -100,7 +100,7 @@ func TestCheckerTellsRightFromWrong(t *testing.T) {
 			}
 			for _, v := range found {
 				if len(v.Explain(100)) == 0 {
-					t.Error("no explanation")
+					t.Errorf("the violation %v has no explanation", v)
 				}
 			}
 		})
@@ -142,8 +142,12 @@ func TestContestedBuckets(t *testing.T) {
 func TestExplain(t *testing.T) {
 	ops := []Op{put("a", 1, 2), put("b", 3, 4), get("a", 5, 6), put("c", 7, 8), get("c", 9, 10)}
 	got := Violation{Key: "k", Ops: ops}.Explain(100)
-	if last := got[len(got)-1]; last.Value != "a" || last.Call != 5 || len(got) > 4 {
-		t.Errorf("%v", got)
+	last := got[len(got)-1]
+	if last.Value != "a" || last.Call != 5 {
+		t.Errorf("the explanation ends with %v, want %v", last, ops[2])
+	}
+	if len(got) > 4 {
+		t.Errorf("got the explanation %v, want at most 4 requests", got)
 	}
 }
 
@@ -246,8 +250,14 @@ func TestWrittenHistory(t *testing.T) {
 		t.Fatal(err)
 	}
 	ops, listings := again.Ops()
-	if len(ops) != 3 || len(listings) != 1 || ops[1].Return != never {
-		t.Errorf("%v, %v", ops, listings)
+	if len(ops) != 3 {
+		t.Fatalf("got the operations %v, want 3", ops)
+	}
+	if len(listings) != 1 {
+		t.Errorf("got the listings %v, want 1", listings)
+	}
+	if ops[1].Return != never {
+		t.Errorf("the second operation returns at %v, want never", ops[1].Return)
 	}
 	if got, want := len(again.Check()), len(h.Check()); got != want || got != 3 {
 		t.Errorf("%d violations, then %d", want, got)

@@ -188,6 +188,6 @@ func rss(t *testing.T, p *harness.Process) int64 {
 			return kib << 10
 		}
 	}
-	t.Fatal("no VmRSS")
+	t.Fatalf("want VmRSS in the status of the process:\n%s", text)
 	return 0
 }

@@ -77,7 +77,7 @@ func shell(t *testing.T, om string) {
 		t.Fatalf("the shell got other bytes back: %v", err)
 	}
 	if out := must("sh", "key", "cat", "/shell/shellbucket/a/key"); out != string(want) {
-		t.Fatal("cat printed other bytes")
+		t.Fatalf("cat printed %d other bytes, want the %d stored ones", len(out), len(want))
 	}
 	path := must("sh", "bucket", "path", "shellbucket")
 	if want := "Volume name for S3Bucket is : shell\nOzone FileSystem Uri is : o3fs://shellbucket.shell\n"; path != want {

@@ -49,8 +49,15 @@ func TestMemory(t *testing.T) {
 		check(t, err)
 		defer resp.Body.Close()
 		sum := sha256.New()
-		if n, err := io.Copy(sum, resp.Body); err != nil || n != size || !bytes.Equal(sum.Sum(nil), want) {
-			t.Fatalf("GET %s: %s, %d bytes, %v; or other bytes", path, resp.Status, n, err)
+		n, err := io.Copy(sum, resp.Body)
+		if err != nil {
+			t.Fatalf("GET %s, after %d bytes: %v", path, n, err)
+		}
+		if n != size {
+			t.Fatalf("GET %s: got %s with %d bytes, want %d bytes", path, resp.Status, n, size)
+		}
+		if got := sum.Sum(nil); !bytes.Equal(got, want) {
+			t.Fatalf("GET %s: got the SHA-256 %x, want %x", path, got, want)
 		}
 	}
 	began := time.Now()

@@ -45,8 +45,14 @@ func TestEverySettingTakesEffect(t *testing.T) {
 					t.Errorf("no server reads %s, and the start does not say so", k.Name)
 				}
 				if isListener(k) && k.Name != "mini.backup.address" { // which is open only during a restore
-					if !accepts(want) || accepts(strings.Replace(want, ".1:", ".2:", 1)) || !strings.Contains(output, want) {
-						t.Errorf("%s: the store must listen only at %s, and print that address:\n%s", k.Name, want, output)
+					if !accepts(want) {
+						t.Errorf("%s: the store does not listen at %s:\n%s", k.Name, want, output)
+					}
+					if other := strings.Replace(want, ".1:", ".2:", 1); accepts(other) {
+						t.Errorf("%s: the store listens at %s, want only %s", k.Name, other, want)
+					}
+					if !strings.Contains(output, want) {
+						t.Errorf("%s: want the address %s in:\n%s", k.Name, want, output)
 					}
 					continue
 				}

@@ -34,8 +34,14 @@ func newTraceCollector(t *testing.T) *traceCollector {
 		if err == nil {
 			err = proto.Unmarshal(body, &doc)
 		}
-		if err != nil || r.URL.Path != "/v1/traces" || r.Header.Get("Authorization") != "Bearer secret" {
-			t.Errorf("%s with %v: %v", r.URL, r.Header, err)
+		if err != nil {
+			t.Errorf("read the traces: %v", err)
+		}
+		if r.URL.Path != "/v1/traces" {
+			t.Errorf("got the path %s, want /v1/traces", r.URL.Path)
+		}
+		if got := r.Header.Get("Authorization"); got != "Bearer secret" {
+			t.Errorf("got the authorization %q, want Bearer secret", got)
 		}
 		c.add(&doc)
 	}))

@@ -245,8 +245,17 @@ func TestJunkAmongThePoints(t *testing.T) {
 		at, points := v.points()
 		verdict, err := backup.Verify(v.ctx(), at, points, func(int) {})
 		// Only four have the number of a true point. The others could be damaged, even those before the "first" chain.
-		if err != nil || len(verdict.Junk) != 4 || len(verdict.Broken) != len(junk)-4 || len(verdict.Intact) != len(points)-len(junk) {
-			t.Fatalf("%+v, %v", verdict, err)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(verdict.Junk) != 4 {
+			t.Fatalf("got the junk %v, want 4 points", verdict.Junk)
+		}
+		if want := len(junk) - 4; len(verdict.Broken) != want {
+			t.Fatalf("got the broken points %v, want %d", verdict.Broken, want)
+		}
+		if want := len(points) - len(junk); len(verdict.Intact) != want {
+			t.Fatalf("got the intact points %v, want %d", verdict.Intact, want)
 		}
 		for _, p := range verdict.Intact {
 			v.set(func() { v.direct = damaging{v.transport(), p.Name()} })

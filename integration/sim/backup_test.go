@@ -100,7 +100,7 @@ func TestEveryPointRestores(t *testing.T) {
 	seed := testenv.Seed(t)
 	t.Log("seed", seed)
 	simnet.Run(t, func(t *testing.T) {
-		v, e := newVault(t, false), &episode{cluster: newCluster(t, seed), pace: pace{hurry: make(chan struct{})}}
+		v, e := newVault(t, false), &episode{cluster: newCluster(t, seed), throttle: throttle{hurry: make(chan struct{})}}
 		e.createBucket(bucket.Bucket, "rs-2-2-1024k", 0)
 		e.stop(slices.Concat(gateways, oms)...)
 		e.backup, e.changeOM = v.config(), func(cfg *om.Config) { cfg.Blocks.DeleteGrace = 5 * time.Second }
@@ -165,8 +165,13 @@ func TestRestoreFits(t *testing.T) {
 			t.Errorf("onto four of the disks: %+v, %v", r, err)
 		}
 		o.Dir, o.Free = v.newDir(), slices.Repeat([]uint64{2 * capacity}, 4)
-		if r, err := restore.Restore(v.ctx(), at, point, o); err != nil || r.Load > 1 || !slices.Equal(r.Changed, []string{"/s3v/bucket"}) {
-			t.Errorf("onto four larger disks: %+v, %v", r, err)
+		ontoLarger, err := restore.Restore(v.ctx(), at, point, o)
+		v.must(err)
+		if ontoLarger.Load > 1 {
+			t.Errorf("the load of four larger disks is %v, want at most 1", ontoLarger.Load)
+		}
+		if want := []string{"/s3v/bucket"}; !slices.Equal(ontoLarger.Changed, want) {
+			t.Errorf("the restore has changed %v, want %v", ontoLarger.Changed, want)
 		}
 
 		v.set(func() { v.rate = 1e6 })
@@ -479,8 +484,12 @@ func TestRestoredStoreIsPaused(t *testing.T) {
 			t.Errorf("the history of a paused store has %d bytes: %v", status.PastBytes, err)
 		}
 		state, err := c.admin.BackupState(c.ctx(), &ompb.GetBackupState{})
-		if requests := v.takeRequests(); err != nil || state.BytesLeft < 2<<20 || len(requests) != 1 || requests[http.MethodGet] == 0 {
-			t.Errorf("a trial restore has sent %v: %v, %v", requests, state, err)
+		c.must(err)
+		if state.BytesLeft < 2<<20 {
+			t.Errorf("%d bytes are left to back up, want at least 2 MiB", state.BytesLeft)
+		}
+		if requests := v.takeRequests(); len(requests) != 1 || requests[http.MethodGet] == 0 {
+			t.Errorf("a trial restore has sent %v, want only GETs", requests)
 		}
 
 		uploaded := v.sent()
@@ -544,7 +553,7 @@ func TestTwoWriters(t *testing.T) {
 }
 
 // TestLostBlock checks that a block which the store has lost neither keeps other data out of the backup, nor fills the
-// place, and that no point without it counts as complete.
+// repository, and that no point without it counts as complete.
 func TestLostBlock(t *testing.T) {
 	testenv.Slow(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
@@ -561,8 +570,14 @@ func TestLostBlock(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		uploaded := v.sent()
 		time.Sleep(3 * time.Minute)
-		if _, points := v.points(); len(points) != len(before) || uploaded < 2<<20 || v.sent() != uploaded {
-			t.Errorf("%d points, then %d; %d bytes were sent, then %d", len(before), len(points), uploaded, v.sent())
+		if _, points := v.points(); len(points) != len(before) {
+			t.Errorf("got %d points, want still %d", len(points), len(before))
+		}
+		if uploaded < 2<<20 {
+			t.Errorf("%d bytes were sent, want at least the 2 MiB of the new object", uploaded)
+		}
+		if sent := v.sent(); sent != uploaded {
+			t.Errorf("%d bytes were sent, want still %d", sent, uploaded)
 		}
 		c.awaitProblem(8*time.Minute, "has everything except 1 pieces")
 		at, points := v.points()
@@ -570,8 +585,11 @@ func TestLostBlock(t *testing.T) {
 		v.must(err)
 		_, err = restore.Restore(v.ctx(), at, point, restore.Options{Dir: v.newDir(), ID: "om1", Progress: func(int) {}})
 		verdict, _ := backup.Verify(v.ctx(), at, points, func(int) {})
-		if err == nil || !strings.Contains(err.Error(), "lacks 1 blocks") || !slices.Contains(verdict.Broken, point.Point) {
-			t.Errorf("restore: %v; verify: %v", err, verdict.Broken)
+		if want := "lacks 1 blocks"; err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("the restore has the error %v, want %q", err, want)
+		}
+		if !slices.Contains(verdict.Broken, point.Point) {
+			t.Errorf("got the broken points %v, want %v among them", verdict.Broken, point.Point)
 		}
 		c.remove("lost")
 		c.awaitBackup(3 * time.Minute)
@@ -708,8 +726,12 @@ func TestResumeWithADamagedPack(t *testing.T) {
 		c.awaitProblem(3*time.Minute, "could not be read")
 		c.wantSoundMetadata()
 		status, err := c.admin.Status(c.ctx())
-		if _, now := v.points(); err != nil || !status.Jobs[0].Complete.IsZero() || len(now) != len(points) {
-			t.Fatalf("%d points, then %d: %+v, %v", len(points), len(now), status.Jobs, err)
+		c.must(err)
+		if complete := status.Jobs[0].Complete; !complete.IsZero() {
+			t.Fatalf("the backup was complete at %v, want never", complete)
+		}
+		if _, now := v.points(); len(now) != len(points) {
+			t.Fatalf("got %d points, want still %d", len(now), len(points))
 		}
 		c.awaitProblem(15*time.Minute, "has everything except 1 pieces")
 		var lost []string
@@ -737,7 +759,7 @@ func (c *cluster) readLost(all objects) {
 		lost = errors.Join(err, r.Close()) != nil || lost
 	}
 	if !lost {
-		c.t.Fatal("all objects can be read")
+		c.t.Fatal("all objects can be read, want at least one to be lost")
 	}
 }
 
@@ -884,8 +906,15 @@ func TestDisksTakeTurns(t *testing.T) {
 			points, err := backup.Points(c.ctx(), at)
 			c.must(err)
 			verdict, err := backup.Verify(c.ctx(), at, points, func(int) {})
-			if err != nil || verdict.Broken != nil || len(points) == 0 || points[len(points)-1].Time.Before(swapped) {
-				t.Fatalf("swap %d: %v, %v, %v", i, points, verdict.Damage, err)
+			c.must(err)
+			if verdict.Broken != nil {
+				t.Fatalf("swap %d: got the broken points %v, want none: %v", i, verdict.Broken, verdict.Damage)
+			}
+			if len(points) == 0 {
+				t.Fatalf("swap %d: got no points, want a new one", i)
+			}
+			if newest := points[len(points)-1].Time; newest.Before(swapped) {
+				t.Fatalf("swap %d: the newest point is from %v, want %v or later", i, newest, swapped)
 			}
 		}
 	})

@@ -35,7 +35,7 @@ func remedies() []remedy {
 		{"use the same command line|the command line lacks", (*careless).correctLines},
 		{"copy the (file that you want|right file)|put the right file on all disks", (*careless).spreadKeyFile},
 		{"the same OZONE_ADMIN_KEY|the same MINIO_ROOT_USER", (*careless).spreadSecrets},
-		{"free space|make room|delete objects", (*careless).deleteOtherFiles},
+		{"free space|delete objects", (*careless).deleteOtherFiles},
 		{"unmount those that are from a snapshot", (*careless).unmountSnapshots},
 		{"lost for good, run: ozone admin disk recover", (*careless).recoverIfLost},
 		{"to check again now", (*careless).checkAgain},

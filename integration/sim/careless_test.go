@@ -33,7 +33,7 @@ var (
 	onlyMistakes   = flag.String("sim.mistakes", "", "a regular expression for the mistakes of TestCarelessOperator")
 )
 
-// carelessCapacity is the size of each disk, which has room for a backup of the metadata.
+// carelessCapacity is the size of each disk, which has space for a backup of the metadata.
 const carelessCapacity = 4 << 30
 
 // careless is an operator who makes mistakes with disks and machines, and then does what the store says.
@@ -326,7 +326,7 @@ func (o *careless) whileOff(name string, change func()) {
 	o.start(name)
 }
 
-// emptyShelf returns a place for a disk outside of the machines.
+// emptyShelf returns a location for a disk outside of the machines.
 func (o *careless) emptyShelf() string {
 	o.shelves++
 	return filepath.Join(o.cluster.root, "shelf", fmt.Sprint(o.shelves))

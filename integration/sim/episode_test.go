@@ -67,12 +67,12 @@ func TestFaults(t *testing.T) {
 // episode is a cluster with its clients.
 type episode struct {
 	*cluster
-	shared *lin.Load       // clients that compete for a few small objects
-	own    *chaos.Workload // clients with keys of their own, and objects of several blocks that are written as stripes
-	undo   *undoClient
-	ledger *ledger // of the clients whose keys rest
-	pace   pace
-	hits   map[string]int // how many faults have struck inside each critical step
+	shared   *lin.Load       // clients that compete for a few small objects
+	own      *chaos.Workload // clients with keys of their own, and objects of several blocks that are written as stripes
+	undo     *undoClient
+	ledger   *ledger // of the clients whose keys rest
+	throttle throttle
+	hits     map[string]int // how many faults have struck inside each critical step
 }
 
 // runEpisode returns the history of the shared keys.
@@ -107,7 +107,7 @@ func runEpisode(t *testing.T, seed uint64) *lin.History {
 }
 
 func newEpisode(t *testing.T, seed uint64) *episode {
-	e := &episode{cluster: newCluster(t, seed, setEpisodeSizes), pace: pace{hurry: make(chan struct{})},
+	e := &episode{cluster: newCluster(t, seed, setEpisodeSizes), throttle: throttle{hurry: make(chan struct{})},
 		hits: map[string]int{}}
 	e.createStoryBuckets()
 	e.createSharedBucket(seed)
@@ -119,7 +119,7 @@ func newEpisode(t *testing.T, seed uint64) *episode {
 		endpoints = append(endpoints, urls[name])
 	}
 	e.shared = lin.NewLoad(seed, "shared", urls, 2, network.Dial)
-	e.shared.Think, e.shared.Races = e.pace.think, 5
+	e.shared.Think, e.shared.Races = e.throttle.think, 5
 	e.undo = newUndoClient(t, seed, network)
 	e.ledger = &ledger{t: t, http: e.undo.http, store: e.newClientOf("users", oms, true)}
 	var err error
@@ -221,9 +221,9 @@ func (e *episode) audit() string {
 	return fmt.Sprintf("shared keys: %d responses; own keys: %s; %d undos; %d facts", shared, own, undone, facts)
 }
 
-// pace makes the clients of the shared keys slow, except around the moments at which a fault begins or ends. Their
+// throttle makes the clients of the shared keys slow, except around the moments at which a fault begins or ends. Their
 // requests are what takes processor time.
-type pace struct {
+type throttle struct {
 	mu    sync.Mutex
 	until time.Time     // of the rush
 	hurry chan struct{} // closed when a rush begins
@@ -234,16 +234,16 @@ const rushTime = 600 * time.Millisecond
 
 // rush makes the clients send requests in quick succession, and returns in the middle of that.
 func (e *episode) rush() {
-	e.pace.mu.Lock()
-	e.pace.until = time.Now().Add(rushTime)
-	close(e.pace.hurry)
-	e.pace.hurry = make(chan struct{})
-	e.pace.mu.Unlock()
+	e.throttle.mu.Lock()
+	e.throttle.until = time.Now().Add(rushTime)
+	close(e.throttle.hurry)
+	e.throttle.hurry = make(chan struct{})
+	e.throttle.mu.Unlock()
 	time.Sleep(rushTime / 2)
 }
 
 // think waits between two requests of a client.
-func (p *pace) think(ctx context.Context, rng *rand.Rand) {
+func (p *throttle) think(ctx context.Context, rng *rand.Rand) {
 	p.mu.Lock()
 	most, hurry := 10*time.Second, p.hurry
 	if time.Now().Before(p.until) {

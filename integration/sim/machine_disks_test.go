@@ -17,10 +17,10 @@ import (
 // diskAt returns the disk that is mounted at a folder, or nil.
 func (c *cluster) diskAt(folder string) *disk { return c.disks[c.diskIn(folder)] }
 
-// mountedIn returns the folders with a disk in a machine, or in another place such as a shelf.
-func (c *cluster) mountedIn(place string) (folders []string) {
+// mountedIn returns the folders with a disk in a machine, or in another location such as a shelf.
+func (c *cluster) mountedIn(location string) (folders []string) {
 	for _, name := range slices.Sorted(maps.Keys(c.disks)) {
-		if strings.HasPrefix(name, place+"/") {
+		if strings.HasPrefix(name, location+"/") {
 			folders = append(folders, filepath.Join(c.root, filepath.Dir(name)))
 		}
 	}

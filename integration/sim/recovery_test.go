@@ -235,8 +235,13 @@ func TestDatanodeMissesTheAdoption(t *testing.T) {
 		c.wipe("om2", "om3")
 		c.recover("om1")
 		c.start(oms...)
-		if result, err := c.adopt(); err != nil || len(result.Adopted) != 4 || len(result.Absent) != 1 {
-			c.t.Fatalf("%v, %v", result, err)
+		adoption, err := c.adopt()
+		c.must(err)
+		if len(adoption.Adopted) != 4 {
+			c.t.Fatalf("got the adopted datanodes %v, want 4", adoption.Adopted)
+		}
+		if len(adoption.Absent) != 1 {
+			c.t.Fatalf("got the absent datanodes %v, want 1", adoption.Absent)
 		}
 		c.start("dn5")
 		time.Sleep(10 * time.Second)

@@ -28,7 +28,7 @@ func (s *smallStore) usedOnDisk() uint64 {
 	return usage.Capacity - usage.Free
 }
 
-// Deleting a block of less than a page frees nothing, so only compactions make room here.
+// Deleting a block of less than a page frees nothing, so only compactions free space here.
 func TestSmallObjectsOnHalfOfADiskCanBeOverwritten(t *testing.T) {
 	testenv.Slow(t)
 	const capacity, size, objects = smallDisk, 4000, smallDisk / 2 / 4000
@@ -72,10 +72,21 @@ func TestAStoreThatUploadsHaveFilledSaysSo(t *testing.T) {
 		status := s.status()
 		use, action := status.Use, status.Problems[0].Action
 		isNear := func(got, want uint64) bool { return got >= want*95/100 && got <= want*105/100 }
-		if !isNear(use.Objects, objectSize) || !isNear(use.Uploads, uint64(parts-1)*objectSize) ||
-			status.ObjectBytes != objectSize || use.Metadata == 0 ||
-			!isNear(use.Objects+use.History+use.Uploads+use.Dead, s.usedOnDisk()) {
-			t.Errorf("%d parts take %d bytes, and the status says %+v", parts-1, s.usedOnDisk(), use)
+		if !isNear(use.Objects, objectSize) {
+			t.Errorf("objects take %d bytes, want about %d", use.Objects, objectSize)
+		}
+		if want := uint64(parts-1) * objectSize; !isNear(use.Uploads, want) {
+			t.Errorf("uploads take %d bytes, want about %d", use.Uploads, want)
+		}
+		if status.ObjectBytes != objectSize {
+			t.Errorf("the objects have %d bytes, want %d", status.ObjectBytes, objectSize)
+		}
+		if use.Metadata == 0 {
+			t.Error("the metadata takes 0 bytes, want more")
+		}
+		sum := use.Objects + use.History + use.Uploads + use.Dead
+		if want := s.usedOnDisk(); !isNear(sum, want) {
+			t.Errorf("the status accounts for %d bytes, want about %d: %+v", sum, want, use)
 		}
 		if !strings.HasPrefix(action, "Unfinished uploads") || !strings.Contains(action, "/s3v/data") {
 			t.Errorf("the advice is: %s", action)

@@ -91,7 +91,7 @@ func (s *smallStore) pass(d time.Duration) {
 	s.switchOn()
 }
 
-// moment returns a time after all that was done, and before all that follows.
+// pointInTime returns a time after all that was done, and before all that follows.
 func pointInTime() string {
 	time.Sleep(2 * time.Second)
 	defer time.Sleep(2 * time.Second)
@@ -278,7 +278,7 @@ func TestSlowAttackIsReported(t *testing.T) {
 	})
 }
 
-// On the first day, the originals stay as long as there is room for them.
+// On the first day, the originals stay as long as there is space for them.
 func TestFirstImportIsOverwritten(t *testing.T) {
 	testenv.Slow(t)
 	withSmallStore(t, func(s *smallStore) {
@@ -354,7 +354,7 @@ func TestLargePutDisplacesYoungHistory(t *testing.T) {
 				status, err := s.admin.Status(s.ctx())
 				s.must(err)
 				if status.PastBytes < 15*scale*objectSize {
-					s.t.Errorf("only %d past objects are left, and there is room for 21", status.PastBytes/scale/objectSize)
+					s.t.Errorf("only %d past objects are left, and there is space for 21", status.PastBytes/scale/objectSize)
 				}
 			})
 		})
@@ -405,8 +405,11 @@ func TestPurgeErases(t *testing.T) {
 		_, err := s.admin.PurgeHistory(s.ctx(), client.S3Bucket("data"), client.PurgeOptions{})
 		s.must(err)
 		time.Sleep(7 * time.Minute)
-		if s.onDisk("dn1", record) || s.ok(s.root, "GET /data/z", "") != "z" {
-			s.t.Error("the record is still there, or its neighbour is not")
+		if s.onDisk("dn1", record) {
+			s.t.Error("the record is still on the disk after the purge")
+		}
+		if got := s.ok(s.root, "GET /data/z", ""); got != "z" {
+			s.t.Errorf("the neighbour of the purged record has %q, want z", got)
 		}
 	})
 }

@@ -198,7 +198,7 @@ func (s *unattendedStore) breakSectorOf(content string) {
 	s.disks[name].breakSector(file, offset-1)
 }
 
-// locate returns the first datanode that has the beginning of the content, and the place on its disk.
+// locate returns the first datanode that has the beginning of the content, and the location on its disk.
 func (s *unattendedStore) locate(content string) (node, path string, offset int64) {
 	part := []byte(content[:32])
 	for _, name := range slices.Sorted(maps.Keys(s.disks)) {

@@ -212,7 +212,7 @@ func (s *season) leave() {
 		s.cutPower("node1")
 		s.unmount(s.unmounted)
 		s.boot()
-		// The shards of the disk have no other place, so their repairs and deletions wait.
+		// The shards of the disk can go nowhere else, so their repairs and deletions wait.
 		s.excuse(away, "under-replicated", "no-spare-disk", "tasks-late", "disks-lost")
 	default:
 		s.kill(victim, "om2")

@@ -42,7 +42,7 @@ func (u *undoClient) run(ctx context.Context) {
 		if !u.ok("PUT", deleted, deleted) || !u.ok("PUT", overwritten, overwritten) {
 			continue
 		}
-		time.Sleep(2 * time.Second) // moments are whole seconds
+		time.Sleep(2 * time.Second) // points in time are whole seconds
 		pointInTime := time.Now().UTC().Format(time.RFC3339)
 		time.Sleep(2 * time.Second)
 		if !u.ok("DELETE", deleted, "") || !u.ok("PUT", overwritten, "by accident") {

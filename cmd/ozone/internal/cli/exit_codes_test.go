@@ -90,8 +90,11 @@ func TestOMAddresses(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := s.omAddresses(c, test.host)
-		if err != nil || len(got) != 1 || got[0] != test.want {
-			t.Errorf("%+v: got %v, %v", test, got, err)
+		if err != nil {
+			t.Fatalf("%+v: %v", test, err)
+		}
+		if len(got) != 1 || got[0] != test.want {
+			t.Errorf("%+v: got %v, want only %s", test, got, test.want)
 		}
 	}
 }

@@ -21,8 +21,14 @@ func TestBackupCommandsTakeKeysFromAPipe(t *testing.T) {
 			strings.NewReader(put.body))
 		req.Header.Set("X-Amz-Server-Side-Encryption", "AES256")
 		resp, err := http.DefaultClient.Do(req)
-		if err != nil || resp.Body.Close() != nil || resp.StatusCode != http.StatusOK {
-			t.Fatal(resp, err)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := resp.Body.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if resp.StatusCode != http.StatusOK {
+			t.Fatalf("PUT %s: got %s, want 200", put.path, resp.Status)
 		}
 	}
 	const password = "-Dmini.backup.password=a-long-password-for-tests"

@@ -123,9 +123,9 @@ func TestShellOnACluster(t *testing.T) {
 		}
 		at += l.Length
 	}
-	if at != int64(len(body)) || info.DataSize != at || len(info.OzoneKeyLocations) != 3 {
-		t.Errorf("%d bytes in %d locations, size %d", at, len(info.OzoneKeyLocations), info.DataSize)
-	}
+	wantEqual(t, "bytes in all locations", at, int64(len(body)))
+	wantEqual(t, "size", info.DataSize, at)
+	wantEqual(t, "locations", len(info.OzoneKeyLocations), 3)
 	if etag := info.Metadata["ETag"]; etag != hex.EncodeToString(sum[:]) {
 		t.Errorf("ETag %s", etag)
 	}
@@ -136,9 +136,13 @@ func TestShellOnACluster(t *testing.T) {
 	}
 	defer resp.Body.Close()
 	got, err := io.ReadAll(resp.Body)
-	if err != nil || !bytes.Equal(got, body) || resp.Header.Get("ETag") != `"`+hex.EncodeToString(sum[:])+`"` {
-		t.Errorf("S3: %s, %d bytes, ETag %s, %v", resp.Status, len(got), resp.Header.Get("ETag"), err)
+	if err != nil {
+		t.Fatal(err)
 	}
+	if !bytes.Equal(got, body) {
+		t.Errorf("S3 answers %s with %d other bytes, want the %d stored ones", resp.Status, len(got), len(body))
+	}
+	wantEqual(t, "ETag in S3", resp.Header.Get("ETag"), `"`+hex.EncodeToString(sum[:])+`"`)
 
 	if r := runNetwork(t, om, "sh", "key", "info", "vol1/bucket1/nope"); r.code != 255 || !strings.HasPrefix(r.err, "KEY_NOT_FOUND ") {
 		t.Error(r)
@@ -192,9 +196,13 @@ func TestAdminOnACluster(t *testing.T) {
 		t.Error(out)
 	}
 	var list []containerFields
-	if err := json.Unmarshal([]byte(must(t, om, "admin", "container", "list")), &list); err != nil || len(list) == 0 || len(list[0].Datanodes) != 3 {
-		t.Errorf("%+v, %v", list, err)
+	if err := json.Unmarshal([]byte(must(t, om, "admin", "container", "list")), &list); err != nil {
+		t.Fatal(err)
 	}
+	if len(list) == 0 {
+		t.Fatal("got no containers, want at least one")
+	}
+	wantEqual(t, "datanodes of the first container", len(list[0].Datanodes), 3)
 }
 
 type containerFields struct {
@@ -234,9 +242,8 @@ func TestFreonOnACluster(t *testing.T) {
 		})
 	}
 	r := runNetwork(t, om, "freon", "ockv", "-n", "5", "-p", "run", "-f")
-	if r.code != 255 || !strings.HasPrefix(r.err, "KEY_NOT_FOUND ") || !strings.Contains(r.out, "Failures: 5\n") {
-		t.Error(r)
-	}
+	r.wantFailure(t, "KEY_NOT_FOUND ")
+	wantContains(t, r.out, "Failures: 5\n")
 }
 
 // TestLocalRun starts, uses and interrupts a cluster twice on one directory.
@@ -256,10 +263,12 @@ func TestLocalRun(t *testing.T) {
 			lines := bufio.NewReader(out)
 			text := readUntil(t, lines, "Ctrl-C stops it.")
 			endpoint := regexp.MustCompile(`S3 endpoint +(http://\S+)`).FindStringSubmatch(text)
-			if endpoint == nil || !strings.Contains(text, "OPEN MODE") || !strings.Contains(text, dir) ||
-				!strings.Contains(text, "aws --endpoint-url "+endpoint[1]) {
-				t.Fatal(text)
+			if endpoint == nil {
+				t.Fatalf("want an S3 endpoint in:\n%s", text)
 			}
+			wantContains(t, text, "OPEN MODE")
+			wantContains(t, text, dir)
+			wantContains(t, text, "aws --endpoint-url "+endpoint[1])
 			req, _ := http.NewRequestWithContext(ctx, method, endpoint[1]+"/bucket1", nil)
 			resp, err := http.DefaultClient.Do(req)
 			if err != nil || resp.StatusCode != http.StatusOK {
@@ -319,9 +328,12 @@ func TestSilentOM(t *testing.T) {
 	env := cli.Environment{Out: &out, Err: &stderr, Connect: cli.ConnectWithin(300 * time.Millisecond)}
 	began := time.Now()
 	code := run(t.Context(), env, []string{"sh", "volume", "list", "--om", l.Addr().String()})
-	if code != 255 || strings.Count(stderr.String(), "\n") != 1 || out.Len() > 0 || time.Since(began) > 3*time.Second {
-		t.Errorf("%d after %s: %s%s", code, time.Since(began), stderr.String(), out.String())
+	if took := time.Since(began); took > 3*time.Second {
+		t.Errorf("the command took %s, want at most 3s", took)
 	}
+	wantEqual(t, "exit code", code, 255)
+	wantEqual(t, "output", out.String(), "")
+	wantCount(t, stderr.String(), "\n", 1)
 	if word, _, _ := strings.Cut(stderr.String(), " "); word != "UNAVAILABLE" && word != "TIMEOUT" {
 		t.Error(stderr.String())
 	}

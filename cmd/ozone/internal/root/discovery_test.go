@@ -48,24 +48,25 @@ func TestRunningStore(t *testing.T) {
 	inDocker = false
 
 	open := start("false")
-	if r := ozone("sh volume list"); r.code != 255 || !strings.Contains(r.err, "--om "+open.OMAddress()+" ("+open.DataDir()+")") ||
-		!strings.Contains(r.err, "--om "+secure.OMAddress()+" ("+secure.DataDir()+")") {
-		t.Errorf("with two stores: %s", r)
-	}
+	withTwo := ozone("sh volume list")
+	withTwo.wantCode(t, 255)
+	wantContains(t, withTwo.err, "--om "+open.OMAddress()+" ("+open.DataDir()+")")
+	wantContains(t, withTwo.err, "--om "+secure.OMAddress()+" ("+secure.DataDir()+")")
 	for store, found := range map[*standalone.Cluster]bool{secure: true, open: false} {
 		_, port, _ := strings.Cut(store.OMAddress(), ":")
 		for _, flag := range []string{"--om " + store.OMAddress(), "-D ozone.om.address=localhost:" + port} {
 			r := ozone("sh volume list " + flag)
-			if r.code != 0 || r.err != "" || strings.Contains(r.out, "only-secure") != found {
-				t.Errorf("%s: %s", flag, r)
-			}
+			r.wantCode(t, 0)
+			wantEqual(t, "errors with "+flag, r.err, "")
+			wantEqual(t, flag+" reaches the secure store", strings.Contains(r.out, "only-secure"), found)
 		}
 	}
 
 	if err := secure.Close(); err != nil {
 		t.Error(err)
 	}
-	if r := ozone("sh volume list"); r.code != 0 || r.err != "" || strings.Contains(r.out, "only-secure") {
-		t.Errorf("after the end of one store: %s", r)
-	}
+	withOne := ozone("sh volume list")
+	withOne.wantCode(t, 0)
+	wantEqual(t, "errors after the end of one store", withOne.err, "")
+	wantCount(t, withOne.out, "only-secure", 0)
 }

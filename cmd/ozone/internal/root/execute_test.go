@@ -13,10 +13,9 @@ func TestExecute(t *testing.T) {
 	r := runNetwork(t, om, "sh", "--execute", "volume create vol1", "--execute", "bucket  create vol1/bucket1",
 		"--execute", `key put "vol1/bucket1/it's $1" execute.go`, "--execute", "key list vol1/bucket1",
 		"--execute", "volume create vol1", "--execute", "volume create vol2")
-	if r.code != daemon.ExitFailure || !strings.Contains(r.out, `"name" : "it's $1"`) ||
-		!strings.HasPrefix(r.err, "VOLUME_ALREADY_EXISTS") {
-		t.Errorf("want the key, and then a failure: %s", r)
-	}
+	r.wantCode(t, daemon.ExitFailure)
+	wantContains(t, r.out, `"name" : "it's $1"`)
+	wantMatch(t, r.err, "^VOLUME_ALREADY_EXISTS")
 	if r := runNetwork(t, om, "sh", "--execute", "volume create 'vol2"); r.code != daemon.ExitUsage {
 		t.Errorf("a missing quote: %s", r)
 	}

@@ -21,8 +21,10 @@ func TestHiddenDatanodes(t *testing.T) {
 	}
 	for _, command := range []string{"sh key cat vol1/bucket1/old", "sh key put vol1/bucket1/new root.go"} {
 		r := runNetwork(t, store.OMAddress(), strings.Fields(command)...)
-		if r.code == 0 || strings.Count(r.err, "\n") != 1 || !strings.Contains(r.err, "docker-compose exec om ozone") {
-			t.Errorf("%s must fail with one line of advice: %v", command, r)
+		if r.code == 0 {
+			t.Errorf("%s has succeeded, want a failure: %s", command, r)
 		}
+		wantCount(t, r.err, "\n", 1)
+		wantContains(t, r.err, "docker-compose exec om ozone")
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -35,25 +34,25 @@ func TestImport(t *testing.T) {
 		return runNetwork(t, to.OMAddress(), append([]string{"s3", "import", "-e", to.Endpoint(), "--access-key", "theirs", "--secret-key", "any"}, args...)...)
 	}
 	r := imports("--from", from.Endpoint())
-	if r.code != 0 || !regexp.MustCompile(`^Note: ACLs are neither copied .*\n$`).MatchString(r.err) || !regexp.MustCompile(`^Copied 1 object \(4 B\) in \S+s\.\nThe check has found no other differences\.\n$`).MatchString(r.out) {
-		t.Errorf("import: %s", r)
-	}
+	r.wantCode(t, 0)
+	wantMatch(t, r.err, `^Note: ACLs are neither copied .*\n$`)
+	wantMatch(t, r.out, `^Copied 1 object \(4 B\) in \S+s\.\nThe check has found no other differences\.\n$`)
 	if r := imports("--from", from.Endpoint(), "photos"); r.code != 0 || !strings.Contains(r.out, "Compared 1 object without copying.\n") {
 		t.Errorf("import again: %s", r)
 	}
 	r = imports("--from", from.Endpoint(), "photos", "missing")
-	if r.code != 255 || !strings.HasPrefix(r.out, "unchecked bucket missing: NoSuchBucket") || !strings.HasPrefix(r.err, "IMPORT_INCOMPLETE the stores differ: 1 unchecked. ") {
-		t.Errorf("import of a missing bucket: %s", r)
-	}
+	r.wantFailure(t, "IMPORT_INCOMPLETE the stores differ: 1 unchecked. ")
+	wantMatch(t, r.out, "^unchecked bucket missing: NoSuchBucket")
 	if r := runNetwork(t, to.OMAddress(), "s3", "import", "--from", from.Endpoint()); r.code != 2 || !strings.HasPrefix(r.err, "missing option --access-key\n") {
 		t.Errorf("without an access key: %s", r)
 	}
 	if r := imports("photos"); r.code != 2 || !strings.HasPrefix(r.err, "missing option --from\n") {
 		t.Errorf("without a source: %s", r)
 	}
-	if r := imports("--from", "http://127.0.0.1:1"); r.code != 255 || r.out != "" || strings.Count(r.err, "\n") != 1 || !strings.HasPrefix(r.err, "UNAVAILABLE http://127.0.0.1:1: ") {
-		t.Errorf("without an answer: %s", r)
-	}
+	r = imports("--from", "http://127.0.0.1:1")
+	r.wantFailure(t, "UNAVAILABLE http://127.0.0.1:1: ")
+	wantCount(t, r.err, "\n", 1)
+	wantEqual(t, "output without an answer", r.out, "")
 	if r := imports("--from", from.Endpoint(), "-e", "http://127.0.0.1:1"); r.code != 255 || !strings.Contains(r.err, "--endpoint is the address of Mini Ozone") {
 		t.Errorf("without an answer here: %s", r)
 	}

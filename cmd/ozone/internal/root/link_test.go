@@ -72,9 +72,11 @@ func TestLinkKeepsTheTwoNamesApart(t *testing.T) {
 
 	policy := client.BucketChange{Document: &client.Document{Kind: client.DocumentPolicy, Content: []byte("{}")}}
 	b, err := c.SetBucket(t.Context(), client.S3Bucket("two"), policy, "")
-	if err != nil || b.Name != "two" || b.Ref().Bucket != "one" {
-		t.Fatalf("gateways authorize by Name and read the policy through Ref: %+v, %v", b, err)
+	if err != nil {
+		t.Fatal(err)
 	}
+	wantEqual(t, "the name by which gateways authorize", b.Name, "two")
+	wantEqual(t, "the name by which gateways read the policy", b.Ref().Bucket, "one")
 	says("sh bucket link prod/one s3v/four", 255, "delete the policy first")
 	says("sh volume delete -r -y prod", 0, "")
 	says("sh bucket list s3v", 0, "[]")

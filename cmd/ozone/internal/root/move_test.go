@@ -111,9 +111,11 @@ func checkMove(t *testing.T, source string, unsupported bool) string {
 			append([]string{"s3", "import", "--from", source, "--access-key", moveRoot, "--secret-key", moveSecret, "-e", to.Endpoint()}, flags...))
 	}
 	first := imports()
-	if (first.code != 0) != unsupported || strings.Contains(first.out, "secret-key") || strings.Contains(first.out, moveSecret) {
-		t.Fatalf("import: %s", first)
+	if failed := first.code != 0; failed != unsupported {
+		t.Fatalf("the import has failed: %t, want %t\n%s", failed, unsupported, first)
 	}
+	wantCount(t, first.out, "secret-key", 0)
+	wantCount(t, first.out, moveSecret, 0)
 	if warned := strings.Count(first.err, "docs/guides/minio.md"); warned != 1 {
 		t.Errorf("%d warnings about hidden objects: %s", warned, first)
 	}
@@ -179,9 +181,16 @@ func checkEvent(t *testing.T, messages <-chan string) {
 			Key     string
 			Records []notification.Event
 		}
-		if err := json.Unmarshal([]byte(text), &m); err != nil || m.Key != "photos/new" || len(m.Records) != 1 ||
-			m.Records[0].EventName != "s3:ObjectCreated:Put" || m.Records[0].S3.Object.ContentType == "" {
-			t.Errorf("the webhook got %s (%v)", text, err)
+		if err := json.Unmarshal([]byte(text), &m); err != nil {
+			t.Fatalf("the webhook got %s: %v", text, err)
+		}
+		if len(m.Records) != 1 {
+			t.Fatalf("the webhook got %s, want one record", text)
+		}
+		wantEqual(t, "key of the event", m.Key, "photos/new")
+		wantEqual(t, "name of the event", m.Records[0].EventName, "s3:ObjectCreated:Put")
+		if m.Records[0].S3.Object.ContentType == "" {
+			t.Errorf("the webhook got %s, want a content type", text)
 		}
 	case <-time.After(time.Minute):
 		t.Fatal("the webhook got no event")

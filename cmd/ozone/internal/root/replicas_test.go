@@ -28,9 +28,9 @@ func TestVerifyReplicas(t *testing.T) {
 	}
 	damage(t, dir, content[:100])
 	r := runNetwork(t, om, "debug", "replicas", "verify", "vol1/bucket1/key")
-	if r.code != 255 || strings.Count(r.out, `"pass" : true`) != 2 || strings.Count(r.out, `"failure"`) != 1 {
-		t.Errorf("after: %s", r)
-	}
+	r.wantCode(t, 255)
+	wantCount(t, r.out, `"pass" : true`, 2)
+	wantCount(t, r.out, `"failure"`, 1)
 }
 
 func TestDamagedKeyLeavesNoFile(t *testing.T) {
@@ -40,8 +40,9 @@ func TestDamagedKeyLeavesNoFile(t *testing.T) {
 	runWith(c, strings.Repeat("intact", 1<<20)+content, "sh", "key", "put", "s3v/bucket1/key", "-")
 	damage(t, dir, []byte(content))
 	r := runWith(c, "", "sh", "key", "get", "s3v/bucket1/key", work)
-	if left, _ := os.ReadDir(work); r.code != 255 || !strings.HasPrefix(r.err, "CHECKSUM_MISMATCH") || len(left) > 0 {
-		t.Errorf("got the files %v and %s, want no file and CHECKSUM_MISMATCH", left, r)
+	r.wantFailure(t, "CHECKSUM_MISMATCH")
+	if left, _ := os.ReadDir(work); len(left) > 0 {
+		t.Errorf("got the files %v, want none", left)
 	}
 }
 

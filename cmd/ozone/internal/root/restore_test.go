@@ -38,8 +38,14 @@ func TestRecoverShowsTheDate(t *testing.T) {
 	_, date, _ := strings.Cut(r.String(), "written on ")
 	date, _, _ = strings.Cut(date, ".")
 	written, err := time.ParseInLocation(time.DateTime, date, time.Local)
-	if err != nil || written.Before(before) || written.After(time.Now()) || r.code == 0 {
-		t.Errorf("without confirmation: %s", r)
+	if err != nil {
+		t.Fatalf("want a date in the question: %v\n%s", err, r)
+	}
+	if written.Before(before) || written.After(time.Now()) {
+		t.Errorf("got the date %s, want one between %s and now", written, before)
+	}
+	if r.code == 0 {
+		t.Errorf("the recovery has succeeded without confirmation, want a failure: %s", r)
 	}
 }
 

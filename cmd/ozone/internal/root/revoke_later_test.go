@@ -64,7 +64,7 @@ func TestRevokeListsQuotaAndRedundancy(t *testing.T) {
 	a.need(a.send(thief, "PUT /photos?ozone-replication", `{"Replication":"ONE","Scheme":"none"}`))
 	a.closeAll("admin revoke app -y"+since, "changed quota", "changed redundancy")
 	if after := describe(); after != before {
-		t.Errorf("before the theft: %s\nafter the revocation: %s", before, after)
+		t.Errorf("before the compromise: %s\nafter the revocation: %s", before, after)
 	}
 }
 

@@ -204,14 +204,14 @@ func TestTheReleaseThatRevokeSuggestsLeavesHonestUploadsLocked(t *testing.T) {
 	a := newAttack(t, 1, "readwrite")
 	app, w := a.loot[0], a.operator()
 	w.lockByDefault("alice", 30)
-	a.need(a.send(app, "PUT /photos/before-the-theft", "x"))
+	a.need(a.send(app, "PUT /photos/before-the-compromise", "x"))
 	since := sinceNow()
 	a.need(a.send(app, "PUT /photos?object-lock",
 		"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>"))
 	a.need(a.send(a.root, "PUT /photos/without-default", "x"))
 	a.runPrinted(w.ozone("admin revoke app -y"+since, "", 255))
 	w.ozone("admin revoke app"+since, "", 0)
-	w.wantLocks("before-the-theft", 30, false)
+	w.wantLocks("before-the-compromise", 30, false)
 	w.wantLocks("without-default", 30, false)
 }
 

@@ -53,8 +53,12 @@ func TestRevocationNamesTheOtherKeys(t *testing.T) {
 		return runNetwork(t, store.OMAddress(), append([]string{"-D", "ozone.admin.key.file=" + filepath.Join(dir, "admin.key")}, strings.Fields(args)...)...)
 	}
 	for _, args := range []string{"s3 setsecret -u alice -s long-enough", "s3 revokesecret -u alice -y", "s3 user info alice"} {
-		if r := admin(args); r.code != 0 || !strings.Contains(r.err, key.ID) || !strings.Contains(r.err, "ozone s3 user delete 'alice'") {
-			t.Errorf("%s: %s", args, r)
+		r := admin(args)
+		r.wantCode(t, 0)
+		for _, want := range []string{key.ID, "ozone s3 user delete 'alice'"} {
+			if !strings.Contains(r.err, want) {
+				t.Errorf("%s: got the warning %q, want it to contain %q", args, r.err, want)
+			}
 		}
 	}
 	admin("s3 user delete alice -y")
@@ -70,8 +74,10 @@ func TestSecrets(t *testing.T) {
 	}
 	got := admin("s3", "getsecret", "-u", "alice")
 	m := regexp.MustCompile(`^awsAccessKey=alice\nawsSecret=(\S{40})\n$`).FindStringSubmatch(got.out)
-	if m == nil || got.code != 0 || got.err != "" {
-		t.Fatalf("getsecret: %s", got)
+	got.wantCode(t, 0)
+	wantEqual(t, "errors of getsecret", got.err, "")
+	if m == nil {
+		t.Fatalf("getsecret prints %q, want alice's access key and a secret of 40 characters", got.out)
 	}
 	if r := admin("s3", "getsecret", "-u", "bob", "-e"); !regexp.MustCompile(`^export AWS_ACCESS_KEY_ID='bob'\nexport AWS_SECRET_ACCESS_KEY='\S{40}'\n$`).MatchString(r.out) {
 		t.Errorf("getsecret -e: %s", r)
@@ -96,18 +102,21 @@ func TestSecrets(t *testing.T) {
 		{"s3 user info bob", "", "USER_NOT_FOUND user bob does not exist\n", 255},
 	} {
 		r := admin(strings.Fields(step.args)...)
-		if r.out != step.out || r.err != step.err || r.code != step.code {
-			t.Errorf("%s:\n%s", step.args, r)
-		}
+		want := outcome{out: step.out, err: step.err, code: step.code}
+		wantEqual(t, step.args, r, want)
 	}
 	var u struct {
 		Name, DisplayName, Email, CanonicalID string
 		HasSecret                             bool
 	}
-	if err := json.Unmarshal([]byte(admin("s3", "user", "info", "carol", "--json").out), &u); err != nil ||
-		u.Name != "carol" || u.Email != "carol@example.com" || u.DisplayName != "Carol" || len(u.CanonicalID) != 64 || u.HasSecret {
-		t.Errorf("%+v %v", u, err)
+	if err := json.Unmarshal([]byte(admin("s3", "user", "info", "carol", "--json").out), &u); err != nil {
+		t.Fatal(err)
 	}
+	wantEqual(t, "name", u.Name, "carol")
+	wantEqual(t, "email", u.Email, "carol@example.com")
+	wantEqual(t, "display name", u.DisplayName, "Carol")
+	wantEqual(t, "length of the canonical id", len(u.CanonicalID), 64)
+	wantEqual(t, "has a secret", u.HasSecret, false)
 	if r := admin("s3", "getsecret", "-u", "alice"); !strings.HasPrefix(r.out, "awsAccessKey=alice\nawsSecret=") || strings.Contains(r.out, m[1]) {
 		t.Errorf("after revocation: %s", r) // a new one
 	}
@@ -132,9 +141,12 @@ func TestAdminKey(t *testing.T) {
 			{"no key in the file", "ozone.admin.key.file=/dev/null", "64 hex digits"},
 		} {
 			r := runNetwork(t, om, append([]string{"-D", c.define}, strings.Fields(command)...)...)
-			if r.code != 255 || r.out != "" || !strings.HasPrefix(r.err, "ADMIN_KEY_REFUSED ") || !strings.Contains(r.err, c.want) || strings.Count(r.err, "\n") != 1 {
-				t.Errorf("%s with %s: %s", command, c.name, r)
-			}
+			t.Run(command+" with "+c.name, func(t *testing.T) {
+				r.wantFailure(t, "ADMIN_KEY_REFUSED ")
+				wantContains(t, r.err, c.want)
+				wantCount(t, r.err, "\n", 1)
+				wantEqual(t, "output", r.out, "")
+			})
 		}
 	}
 	open := ozonetest.Start(t).OMAddress()
@@ -255,8 +267,14 @@ func TestPagesToken(t *testing.T) {
 	keyFile := filepath.Join(dir, "admin.key")
 	token := strings.TrimSpace(must(t, store.OMAddress(), "-D", "ozone.admin.key.file="+keyFile, "admin", "token"))
 	key, err := os.ReadFile(keyFile)
-	if err != nil || len(token) != 64 || strings.Contains(string(key), token) {
-		t.Fatalf("%q %v", token, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(token) != 64 {
+		t.Fatalf("got the token %q, want 64 characters", token)
+	}
+	if strings.Contains(string(key), token) {
+		t.Fatalf("the token %q reveals the admin key", token)
 	}
 	for _, pages := range []string{store.OMPages(), store.GatewayPages()} {
 		for path, free := range map[string]bool{"/healthz": true, "/readyz": true, "/": false, "/metrics": false, "/conf": false} {
@@ -273,8 +291,12 @@ func TestPagesToken(t *testing.T) {
 					t.Fatal(err)
 				}
 				_ = resp.Body.Close()
-				if ok := resp.StatusCode == 200; ok != (free || shown == token) || !ok && resp.StatusCode != 401 {
-					t.Errorf("%s%s with %q: %d", pages, path, shown, resp.StatusCode)
+				want := http.StatusUnauthorized
+				if free || shown == token {
+					want = http.StatusOK
+				}
+				if resp.StatusCode != want {
+					t.Errorf("%s%s with %q: got %d, want %d", pages, path, shown, resp.StatusCode, want)
 				}
 			}
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
-// theft is a store with the bucket "photos".
+// compromise is a store with the bucket "photos".
 type compromise struct {
 	*testing.T
 	c   *client.Client
@@ -104,8 +104,14 @@ func (w *compromise) wantLocks(key string, days int, held bool) {
 	if o.Retention != nil {
 		got = int(time.Until(o.Retention.Until).Hours()+12) / 24
 	}
-	if err != nil || got != days || o.LegalHold != held {
-		w.Fatalf("%s is retained for %d days, and held: %t (%v)", key, got, o.LegalHold, err)
+	if err != nil {
+		w.Fatalf("%s: %v", key, err)
+	}
+	if got != days {
+		w.Fatalf("%s is retained for %d days, want %d", key, got, days)
+	}
+	if o.LegalHold != held {
+		w.Fatalf("%s has a legal hold: %t, want %t", key, o.LegalHold, held)
 	}
 }
 
@@ -201,9 +207,12 @@ func TestExactUndoTakesBackObjectLock(t *testing.T) {
 	w.ozone("undo photos --at before --settings --exact -y", "", 255, "it stays on", "ozone admin locks release ACCESS-KEY")
 	w.ozone("admin locks release thief-key -y", "", 0, "2 versions") // the copy that the undo has made has no lock
 	w.ozone("undo photos --at before --settings --exact -y", "", 0)
-	if b, err := w.c.GetBucket(t.Context(), w.ref, ""); err != nil || b.ObjectLock != nil || b.Versioning != "Suspended" {
-		t.Errorf("%+v, %v", b, err)
+	b, err := w.c.GetBucket(t.Context(), w.ref, "")
+	if err != nil {
+		t.Fatal(err)
 	}
+	wantEqual(t, "object lock", b.ObjectLock, nil)
+	wantEqual(t, "versioning", b.Versioning, "Suspended")
 	w.ozone("sh snapshot delete s3v/photos before", "", 0)
 	w.ozone("sh bucket delete -r -y s3v/photos", "", 0)
 }

@@ -148,14 +148,14 @@ func TestAnonymousAccessWrittenByOthers(t *testing.T) {
 		allow + `"Action":["s3:GetObject","s3:GetBucketLocation"],"Resource":["ARN","ARN/docs/*"]}`,
 		allow + `"Action":"s3:*","Resource":"ARN/docs/*"}`,
 	} {
-		for _, place := range []string{"s/photos", "s/photos/docs/"} {
+		for _, path := range []string{"s/photos", "s/photos/docs/"} {
 			p.setStatements(statement + "," + denial)
-			p.contains("anonymous get "+place, "`custom`")
+			p.contains("anonymous get "+path, "`custom`")
 			p.contains("anonymous get s/photos/in/", "`private`")
-			p.must("anonymous set none " + place)
+			p.must("anonymous set none " + path)
 			p.contains("anonymous get-json s/photos", `"NotResource"`)
 			if got := p.tried("docs/"); got != "" {
-				t.Errorf("%s is private after %s, and allows %q", place, statement, got)
+				t.Errorf("%s is private after %s, and allows %q", path, statement, got)
 			}
 		}
 	}
@@ -222,9 +222,9 @@ func TestAnonymousAccessByObjectACL(t *testing.T) {
 	p.put("/a?acl", "public-read", "")
 	p.contains("anonymous get s/photos/a", "`custom`", "The ACL of the object")
 	p.fails("anonymous set private s/photos/a", "put-object-acl")
-	for _, place := range []string{"s/photos", "s/photos/docs/", "s/photos/docs", "s/photos/docs/a"} {
-		p.contains("anonymous get "+place, "`private`", "does not cover the ACLs")
-		p.contains("anonymous set private "+place, "does not cover the ACLs")
+	for _, path := range []string{"s/photos", "s/photos/docs/", "s/photos/docs", "s/photos/docs/a"} {
+		p.contains("anonymous get "+path, "`private`", "does not cover the ACLs")
+		p.contains("anonymous set private "+path, "does not cover the ACLs")
 	}
 	p.put("/a?acl", "private", "")
 	p.must("anonymous set private s/photos/a")

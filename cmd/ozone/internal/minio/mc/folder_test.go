@@ -144,7 +144,7 @@ func TestMirrorOfVanishedFolder(t *testing.T) {
 	withFiles(t)
 	s := &session{out: io.Discard}
 	if err := s.mirror(t.Context(), disk{"vanished"}, disk{"dir"}, &mirroring{remove: true}); err == nil {
-		t.Error("no error")
+		t.Error("the mirror of a missing folder has succeeded, want an error")
 	}
 	if _, err := os.Stat("dir/file"); err != nil {
 		t.Error(err)

@@ -47,8 +47,15 @@ func (c client) must(command string) string {
 // fails runs a command that has to fail with one line that contains want.
 func (c client) fails(command, want string) {
 	c.Helper()
-	if out, errs, code := c.run("", command); code != 1 || !strings.Contains(errs, want) || strings.Count(errs, "\n") != 1 {
-		c.Errorf("mc %s: %d %q %q; want the error %q", command, code, out, errs, want)
+	out, errs, code := c.run("", command)
+	if code != 1 {
+		c.Errorf("mc %s: got the exit code %d, want 1; the output is %q", command, code, out)
+	}
+	if !strings.Contains(errs, want) {
+		c.Errorf("mc %s: got the error %q, want %q", command, errs, want)
+	}
+	if strings.Count(errs, "\n") != 1 {
+		c.Errorf("mc %s: got the error %q, want one line", command, errs)
 	}
 }
 
@@ -410,8 +417,14 @@ func TestJSON(t *testing.T) {
 	c.contains("du --json my/bucket", `"objects":1`)
 	c.contains("admin info --json my", `"mode":"online"`)
 	c.contains("version info --json my/bucket", `"versioning":{"status":""}`)
-	if out, _, code := c.run("", "--json stat my/bucket/nope"); code != 1 || !strings.Contains(out, `"status":"error"`) || !strings.Contains(out, "NoSuchKey") {
-		t.Errorf("%d %s", code, out)
+	out, _, code := c.run("", "--json stat my/bucket/nope")
+	if code != 1 {
+		t.Errorf("stat of a missing key: got the exit code %d, want 1", code)
+	}
+	for _, want := range []string{`"status":"error"`, "NoSuchKey"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("stat of a missing key: got %s, want it to contain %s", out, want)
+		}
 	}
 	if out, _, code := c.run("", "--json tree my/bucket"); code != 1 || !strings.Contains(out, "has no --json") {
 		t.Errorf("%d %s", code, out)

@@ -37,8 +37,14 @@ func TestVersions(t *testing.T) {
 	c.put("my/bucket/key2", "another")
 	c.must("rm my/bucket/key")
 	lines := strings.Split(strings.TrimSpace(c.must("ls --versions my/bucket/key")), "\n")
-	if len(lines) != 4 || !strings.Contains(lines[0], " DEL key") || !strings.Contains(lines[2], " PUT key") {
-		t.Fatalf("%q", lines)
+	if len(lines) != 4 {
+		t.Fatalf("got the versions %q, want 4", lines)
+	}
+	if !strings.Contains(lines[0], " DEL key") {
+		t.Fatalf("the newest version is %q, want DEL key", lines[0])
+	}
+	if !strings.Contains(lines[2], " PUT key") {
+		t.Fatalf("the oldest version is %q, want PUT key", lines[2])
 	}
 	if out := c.must("cat --version-id null my/bucket/key"); out != "only" {
 		t.Errorf("the first version is %q", out)
@@ -144,7 +150,7 @@ func TestRewind(t *testing.T) {
 	c.must("mb my/bucket")
 	c.put("my/bucket/dir/key", "first")
 	before := time.Now().Truncate(time.Second).Add(time.Second)
-	time.Sleep(time.Until(before)) // moments are whole seconds
+	time.Sleep(time.Until(before)) // points in time are whole seconds
 	c.must("rm my/bucket/dir/key")
 	rewind := " --rewind " + before.Format("2006.01.02T15:04:05")
 	c.contains("ls -r my/bucket"+rewind, " dir/key")

@@ -77,9 +77,13 @@ func TestTrace(t *testing.T) {
 			}
 		}
 	}()
-	if !lines.Scan() || !strings.Contains(lines.Text(), "[404 Not Found] s3.") || !strings.Contains(lines.Text(),
-		"/none/?") {
-		t.Errorf("%q", lines.Text())
+	if !lines.Scan() {
+		t.Errorf("the trace has ended without a line: %v", lines.Err())
+	}
+	for _, want := range []string{"[404 Not Found] s3.", "/none/?"} {
+		if !strings.Contains(lines.Text(), want) {
+			t.Errorf("got the line %q, want it to contain %q", lines.Text(), want)
+		}
 	}
 	authorization := ""
 	for lines.Scan() && lines.Text() != "" {

@@ -68,7 +68,8 @@ func pack(to io.Writer, dir string, paths []string) error {
 
 func unpack(from io.Reader, dir string) error {
 	dir = cmp.Or(dir, ".")
-	var failure error                          // a filter cannot return an error, but only skip the entry
+	// A filter cannot return an error, but only skip the entry.
+	var failure error
 	createParent := func(h *tar.Header) bool { // an archive need not have entries for its folders
 		if !filepath.IsLocal(h.Name) {
 			failure = fmt.Errorf("%s is outside of %s", h.Name, dir)

@@ -51,8 +51,17 @@ func TestCurl(t *testing.T) {
 	} {
 		var out, errs bytes.Buffer
 		code := Main(t.Context(), strings.Fields(strings.ReplaceAll(c.args, "URL", server.URL)), &out, &errs)
-		if code != c.code || !strings.Contains(out.String(), c.out) || !strings.HasPrefix(errs.String(), c.err) || c.err == "" && errs.Len() > 0 {
-			t.Errorf("curl %s: %d %q %q", c.args, code, out.String(), errs.String())
+		if code != c.code {
+			t.Errorf("curl %s: got the exit code %d, want %d", c.args, code, c.code)
+		}
+		if !strings.Contains(out.String(), c.out) {
+			t.Errorf("curl %s: got %q, want it to contain %q", c.args, out.String(), c.out)
+		}
+		if !strings.HasPrefix(errs.String(), c.err) {
+			t.Errorf("curl %s: got the error %q, want the prefix %q", c.args, errs.String(), c.err)
+		}
+		if c.err == "" && errs.Len() > 0 {
+			t.Errorf("curl %s: got the error %q, want none", c.args, errs.String())
 		}
 	}
 }

@@ -102,9 +102,9 @@ func TestSlowMemberIsLeftOutAndReturns(t *testing.T) {
 				c.stop("dn1")
 				c.uploadFor(5 * time.Second)
 				without := c.uploadFor(20 * time.Second)
-				t.Logf("%d uploads with the slow member, %d without it", leftOut, without)
+				t.Logf("%d uploads with the slow datanode, %d without it", leftOut, without)
 				if leftOut*100 < without*80 {
-					t.Error("that is less than 80 %")
+					t.Errorf("got %d uploads with the slow datanode, want at least 80 %% of %d", leftOut, without)
 				}
 			})
 		})

@@ -29,7 +29,7 @@ func TestLifeOfAClusterInOneLine(t *testing.T) {
 	if harness.InOwnMounts(t) {
 		return
 	}
-	c := newLineCluster(t, 2, 2, 2)
+	c := newServerCluster(t, 2, 2, 2)
 	first, second, third := c.all[0], c.all[1], c.all[2]
 	third.start(quickRepairs + c.line())
 	second.start(quickRepairs + c.line())
@@ -98,7 +98,7 @@ func TestDecommissionedMachineLeavesNoWarning(t *testing.T) {
 	if harness.InOwnMounts(t) {
 		return
 	}
-	c := newLineCluster(t, 1, 1, 1, 1)
+	c := newServerCluster(t, 1, 1, 1, 1)
 	first, leaving := c.all[0], c.all[3]
 	for _, m := range c.all {
 		m.start(quickRepairs + c.line())
@@ -120,7 +120,7 @@ func TestReturningDiskElectsNoLaggingMachine(t *testing.T) {
 	if harness.InOwnMounts(t) {
 		return
 	}
-	c := newLineCluster(t, 1, 1, 1)
+	c := newServerCluster(t, 1, 1, 1)
 	current, lagging, returning := c.all[0], c.all[1], c.all[2]
 	for _, m := range c.all {
 		m.start(c.line())
@@ -155,7 +155,7 @@ func TestClusterInOneLineRecoversFromOneMachine(t *testing.T) {
 	if harness.InOwnMounts(t) {
 		return
 	}
-	c := newLineCluster(t, 1, 1, 1)
+	c := newServerCluster(t, 1, 1, 1)
 	for _, m := range c.all {
 		m.start(c.line())
 	}
@@ -195,14 +195,14 @@ func TestServerGrowsInPlace(t *testing.T) {
 	}
 }
 
-// A server has more disks than its command line names, and the line for all does not name them either.
+// A server has more disks than its command line names, and the topology for all does not name them either.
 func TestServerGrowsWithItsAddedDisks(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	if harness.InOwnMounts(t) {
 		return
 	}
-	c := newLineCluster(t, 2, 1, 1)
+	c := newServerCluster(t, 2, 1, 1)
 	server, other := c.all[0], c.all[1]
 	added := []string{harness.MountPowerDisk(t, server.Path("added1")).Dir(),
 		harness.MountPowerDisk(t, server.Path("added2")).Dir()}
@@ -227,7 +227,7 @@ func TestServerGrowsWithItsAddedDisks(t *testing.T) {
 }
 
 func growInPlace(t *testing.T, disks, step int) {
-	c := newLineCluster(t, 2, disks, 2)
+	c := newServerCluster(t, 2, disks, 2)
 	server, other := c.all[1], c.all[2]
 	repository := t.TempDir()
 	backup := "OZONE_BACKUP_TO=" + repository
@@ -265,11 +265,11 @@ func growInPlace(t *testing.T, disks, step int) {
 }
 
 // restoreFrom stops and destroys the cluster after its next restore point, and restores it onto the first machine.
-func (c *lineCluster) restoreFrom(repository string) {
+func (c *serverCluster) restoreFrom(repository string) {
 	first, last := c.all[0], c.all[len(c.all)-1]
 	last.awaitNextRestorePoint(repository)
 	last.write()
-	running := slices.DeleteFunc(slices.Clone(c.all), (*lineMachine).hasExited)
+	running := slices.DeleteFunc(slices.Clone(c.all), (*serverMachine).hasExited)
 	c.stopTogether(running...) // the final restore point needs a majority
 	for _, m := range c.all {
 		m.Destroy()
@@ -282,7 +282,7 @@ func (c *lineCluster) restoreFrom(repository string) {
 	last.readAll()
 }
 
-func (m *lineMachine) awaitNextRestorePoint(repository string) {
+func (m *serverMachine) awaitNextRestorePoint(repository string) {
 	points := m.await("backup list " + repository)
 	m.write()
 	testenv.EventuallyWithin(m.t, 3*time.Minute, "the backup continues", func() (any, bool) {
@@ -292,7 +292,7 @@ func (m *lineMachine) awaitNextRestorePoint(repository string) {
 
 // cutPowerAt starts the server, and cuts the power before its nth sync, rename or removal of a file outside the
 // datanodes, or else when it has started.
-func (m *lineMachine) cutPowerAt(n int, start func()) {
+func (m *serverMachine) cutPowerAt(n int, start func()) {
 	var steps atomic.Int64
 	killed := make(chan struct{})
 	isStep := func(call intercept.Call) bool {

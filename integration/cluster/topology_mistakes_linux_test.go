@@ -14,14 +14,14 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// The line names the mount points, but the server has its data one level below.
+// The topology names the mount points, but the server has its data one level below.
 func TestLineThatMissesTheServerFormsNoStore(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	if harness.InOwnMounts(t) {
 		return
 	}
-	c := newLineCluster(t, 1, 1, 1)
+	c := newServerCluster(t, 1, 1, 1)
 	first, server, third := c.all[0], c.all[1], c.all[2]
 	data := server.Path("disk1/data")
 	server.start(data)
@@ -47,7 +47,7 @@ func TestReplacementWithOtherFolders(t *testing.T) {
 	if harness.InOwnMounts(t) {
 		return
 	}
-	c := newLineCluster(t, 1, 1, 1)
+	c := newServerCluster(t, 1, 1, 1)
 	replaced, survivor := c.all[0], c.all[1]
 	for _, m := range c.all {
 		m.start(quickRepairs + c.line())
@@ -82,12 +82,12 @@ func TestStatusWarnsOfDifferentRootPasswords(t *testing.T) {
 	if harness.InOwnMounts(t) {
 		return
 	}
-	c := newLineCluster(t, 1, 1, 1)
+	c := newServerCluster(t, 1, 1, 1)
 	for _, m := range c.all {
 		m.start(c.line())
 	}
 	c.wantServing(c.all...)
-	changePassword := func(machines ...*lineMachine) {
+	changePassword := func(machines ...*serverMachine) {
 		for _, m := range machines {
 			m.stop()
 			m.start(c.line(), "MINIO_ROOT_PASSWORD=another-password")
@@ -100,7 +100,7 @@ func TestStatusWarnsOfDifferentRootPasswords(t *testing.T) {
 }
 
 // problems returns the kinds and the advice of the problems in the status.
-func (m *lineMachine) problems() (all []*ompb.Problem, _ error) {
+func (m *serverMachine) problems() (all []*ompb.Problem, _ error) {
 	var status struct {
 		Problems []struct{ Kind, Action string }
 	}
@@ -117,7 +117,7 @@ func TestGrowingServerNamesItsMissingDisk(t *testing.T) {
 	if harness.InOwnMounts(t) {
 		return
 	}
-	c := newLineCluster(t, 2, 1, 1)
+	c := newServerCluster(t, 2, 1, 1)
 	server := c.all[0]
 	server.start(server.Folders())
 	c.wantServing(server)
@@ -133,8 +133,8 @@ func TestGrowingServerNamesItsMissingDisk(t *testing.T) {
 	server.refuses("only with all its disks, but lacks "+server.Path("disk2"), c.line())
 }
 
-// addNamesake returns a machine that takes itself for m, while the other machines reach m, and the line for it.
-func (m *lineMachine) addNamesake() (namesake *lineMachine, line string) {
+// addNamesake returns a machine that takes itself for m, while the other machines reach m, and the topology for it.
+func (m *serverMachine) addNamesake() (namesake *serverMachine, line string) {
 	line = m.line()
 	namesake = m.addMachine(len(m.Disks))
 	m.all = m.all[:len(m.all)-1]
@@ -150,7 +150,7 @@ func TestReplacedMachineBootsOnceMore(t *testing.T) {
 	if harness.InOwnMounts(t) {
 		return
 	}
-	c := newLineCluster(t, 1, 1, 1)
+	c := newServerCluster(t, 1, 1, 1)
 	first, second, third := c.all[0], c.all[1], c.all[2]
 	old, oldLine := third.addNamesake()
 	for _, m := range c.all {

@@ -21,19 +21,19 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
-// lineCluster has the machines of a cluster from one command line, and the objects that they must keep.
-type lineCluster struct {
+// serverCluster has the machines of a cluster from one command line, and the objects that they must keep.
+type serverCluster struct {
 	t       *testing.T
 	net     *harness.Network
 	dir     string
-	all     []*lineMachine
+	all     []*serverMachine
 	objects map[[2]string][]byte // by key and version
 
 	diskBytes int64 // of the disks that addMachine makes
 }
 
-type lineMachine struct {
-	*lineCluster
+type serverMachine struct {
+	*serverCluster
 	*harness.Machine
 }
 
@@ -41,19 +41,19 @@ type lineMachine struct {
 const quickRepairs = "-D hdds.heartbeat.interval=1s -D ozone.scm.stale.node.interval=8s -D ozone.scm.dead.node.interval=10s " +
 	"-D hdds.scm.replication.thread.interval=1s -D mini.om.replication.settle=1s -D mini.om.encoding.after=1s "
 
-// newLineCluster returns machines with these numbers of disks. The test must be in its own mount namespace.
-func newLineCluster(t *testing.T, disks ...int) *lineCluster {
+// newServerCluster returns machines with these numbers of disks. The test must be in its own mount namespace.
+func newServerCluster(t *testing.T, disks ...int) *serverCluster {
 	network := harness.NetworkFor(t)
-	c := &lineCluster{t: t, net: network, dir: t.TempDir(), objects: map[[2]string][]byte{}, diskBytes: 2 << 30}
+	c := &serverCluster{t: t, net: network, dir: t.TempDir(), objects: map[[2]string][]byte{}, diskBytes: 2 << 30}
 	for _, count := range disks {
 		c.addMachine(count)
 	}
 	return c
 }
 
-func (c *lineCluster) addMachine(disks int) *lineMachine {
+func (c *serverCluster) addMachine(disks int) *serverMachine {
 	home := filepath.Join(c.dir, fmt.Sprint("node", len(c.all)+1))
-	m := &lineMachine{c, harness.NewMachine(c.t, c.net, home, disks, c.diskBytes)}
+	m := &serverMachine{c, harness.NewMachine(c.t, c.net, home, disks, c.diskBytes)}
 	m.Env = []string{"MINIO_ROOT_USER=admin", "MINIO_ROOT_PASSWORD=admin-password",
 		"OZONE_ADMIN_KEY=" + strings.Repeat("a", 64), "OZONE_BACKUP_PASSWORD=a-long-backup-password",
 		"MC_HOST_store=http://admin:admin-password@localhost:9000"}
@@ -61,7 +61,7 @@ func (c *lineCluster) addMachine(disks int) *lineMachine {
 	return m
 }
 
-func (c *lineCluster) line() (line string) {
+func (c *serverCluster) line() (line string) {
 	if len(c.all) == 1 {
 		return c.all[0].Folders()
 	}
@@ -72,7 +72,7 @@ func (c *lineCluster) line() (line string) {
 }
 
 // start runs "ozone server" with the words as its arguments. The variables apply only to this start.
-func (m *lineMachine) start(words string, variables ...string) {
+func (m *serverMachine) start(words string, variables ...string) {
 	if m.hasExited() {
 		m.Kill() // forgets the result
 	}
@@ -82,13 +82,13 @@ func (m *lineMachine) start(words string, variables ...string) {
 	m.Env = usual
 }
 
-func (m *lineMachine) hasExited() bool {
+func (m *serverMachine) hasExited() bool {
 	_, ended := m.Ended()
 	return ended || !m.Running()
 }
 
 // serves waits until the server has started or exited, and reports which.
-func (m *lineMachine) serves() bool {
+func (m *serverMachine) serves() bool {
 	m.t.Helper()
 	testenv.EventuallyWithin(m.t, 2*time.Minute, m.Name+" starts or exits", func() (any, bool) {
 		return nil, m.hasExited() || m.Probe(m.t.Context()) == nil
@@ -96,7 +96,7 @@ func (m *lineMachine) serves() bool {
 	return !m.hasExited()
 }
 
-func (c *lineCluster) wantServing(machines ...*lineMachine) {
+func (c *serverCluster) wantServing(machines ...*serverMachine) {
 	c.t.Helper()
 	for _, m := range machines {
 		if !m.serves() {
@@ -106,31 +106,37 @@ func (c *lineCluster) wantServing(machines ...*lineMachine) {
 }
 
 // refuses checks that a start fails with one line, which has the text.
-func (m *lineMachine) refuses(text, args string, variables ...string) {
+func (m *serverMachine) refuses(text, args string, variables ...string) {
 	m.t.Helper()
 	m.start(args, variables...)
 	m.awaitExit(text)
 }
 
 // awaitExit waits until the server has failed with the text, without having served S3.
-func (m *lineMachine) awaitExit(text string) {
+func (m *serverMachine) awaitExit(text string) {
 	m.t.Helper()
-	if m.serves() || m.Wait() == nil || !strings.Contains(m.Log(), text) {
-		m.t.Fatalf("%s does not fail with %q", m.Name, text)
+	if m.serves() {
+		m.t.Fatalf("%s serves S3, want it to fail with %q", m.Name, text)
+	}
+	if m.Wait() == nil {
+		m.t.Fatalf("%s has ended without an error, want it to fail with %q", m.Name, text)
+	}
+	if log := m.Log(); !strings.Contains(log, text) {
+		m.t.Fatalf("want %q in the log of %s:\n%s", text, m.Name, log)
 	}
 }
 
-func (m *lineMachine) awaitLog(text string) {
+func (m *serverMachine) awaitLog(text string) {
 	m.t.Helper()
 	testenv.EventuallyWithin(m.t, time.Minute, text, func() (any, bool) { return nil, strings.Contains(m.Log(), text) })
 }
 
-func (m *lineMachine) stop() {
+func (m *serverMachine) stop() {
 	m.t.Helper()
 	m.stopTogether(m)
 }
 
-func (c *lineCluster) stopTogether(machines ...*lineMachine) {
+func (c *serverCluster) stopTogether(machines ...*serverMachine) {
 	c.t.Helper()
 	for _, m := range machines {
 		check(c.t, m.Signal(syscall.SIGTERM))
@@ -143,7 +149,7 @@ func (c *lineCluster) stopTogether(machines ...*lineMachine) {
 }
 
 // await repeats a command until it succeeds and prints the texts, and returns its output.
-func (m *lineMachine) await(words string, texts ...string) (output string) {
+func (m *serverMachine) await(words string, texts ...string) (output string) {
 	m.t.Helper()
 	testenv.EventuallyWithin(m.t, 3*time.Minute, fmt.Sprintf("%q from %s", texts, words), func() (any, bool) {
 		out, err := m.Command(strings.Fields(words)...).CombinedOutput()
@@ -154,14 +160,14 @@ func (m *lineMachine) await(words string, texts ...string) (output string) {
 }
 
 // createUserAndBucket prepares the store for write.
-func (m *lineMachine) createUserAndBucket() {
+func (m *serverMachine) createUserAndBucket() {
 	m.await("mc mb --with-versioning store/bucket")
 	m.await("mc admin user add store alice alice-password")
 	m.await("mc admin policy attach store readwrite --user alice")
 }
 
 // s3 returns a client that repeats no request.
-func (m *lineMachine) s3() *minio.Client {
+func (m *serverMachine) s3() *minio.Client {
 	s3, err := minio.New(m.Host+":9000", &minio.Options{Region: "us-east-1", MaxRetries: 1, Transport: &http.Transport{},
 		Creds: credentials.NewStaticV4("alice", "alice-password", "")})
 	check(m.t, err)
@@ -169,12 +175,12 @@ func (m *lineMachine) s3() *minio.Client {
 }
 
 // write adds encrypted versions to a small and a large object.
-func (m *lineMachine) write() {
+func (m *serverMachine) write() {
 	m.t.Helper()
 	check(m.t, m.tryWrite())
 }
 
-func (m *lineMachine) tryWrite() error {
+func (m *serverMachine) tryWrite() error {
 	for key, size := range map[string]int{"small": 100, "large": 3 << 20} {
 		body := bytes.Repeat([]byte(fmt.Sprintf("%08x", rand.Uint32())), size/8)
 		info, err := m.s3().PutObject(m.t.Context(), "bucket", key, bytes.NewReader(body), int64(len(body)),
@@ -188,7 +194,7 @@ func (m *lineMachine) tryWrite() error {
 }
 
 // readAll reads every version that was written through any machine.
-func (m *lineMachine) readAll() {
+func (m *serverMachine) readAll() {
 	m.t.Helper()
 	for name, want := range m.objects {
 		object, err := m.s3().GetObject(m.t.Context(), "bucket", name[0], minio.GetObjectOptions{VersionID: name[1]})
@@ -200,13 +206,13 @@ func (m *lineMachine) readAll() {
 }
 
 // awaitProtection waits until the status claims that a machine may fail.
-func (m *lineMachine) awaitProtection() {
+func (m *serverMachine) awaitProtection() {
 	m.t.Helper()
 	m.await("admin status", "Survives the loss of any 1 disk or 1 machine")
 }
 
 // awaitMaintenanceStatus waits for an answer to MinIO's question whether this machine may be taken down.
-func (m *lineMachine) awaitMaintenanceStatus(want int) {
+func (m *serverMachine) awaitMaintenanceStatus(want int) {
 	m.t.Helper()
 	direct := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	testenv.EventuallyWithin(m.t, time.Minute, fmt.Sprint("the status ", want), func() (any, bool) {
