@@ -1,6 +1,6 @@
 // Package machines turns the command line of "ozone server" for several machines into the settings of a cluster. It
 // parses the URLs, lets the machines greet each other, and decides whether a machine founds a cluster, joins one or
-// waits. The package writes nothing. docs/decisions/2026-12-30-cluster-in-one-line.md gives the reasons.
+// waits. The package writes nothing. docs/decisions/2026-12-30-cluster-from-one-command.md gives the reasons.
 package machines
 
 import (
