@@ -55,7 +55,7 @@ func (j job) String() string {
 	return fmt.Sprintf("%s of %s, %d at a time", method, humanize.IBytes(uint64(j.size)), j.callers)
 }
 
-// clusterJobs are the rows of docs/reference/performance.md.
+// clusterJobs are described in docs/reference/performance.md.
 var clusterJobs = []job{
 	{size: meter.Small, callers: 32}, {size: meter.Small, callers: 1},
 	{get: true, size: meter.Small, callers: 32}, {get: true, size: meter.Small, callers: 1},
