@@ -81,11 +81,12 @@ func (g *gateway) enter(r *request.Request) (leave func(), err error) {
 // anonymous. If anonymous callers have used up their share of the connections, a short body that arrives at once is
 // read nevertheless: the request may be the one that revokes a compromised key.
 func (g *gateway) readQuery(w http.ResponseWriter, r *request.Request) ([]byte, error) {
+	// enter counts the request towards that share. For a long body, perform has done so already.
 	if isShortQuery(r) {
 		if leave, err := g.enter(r); err == nil {
 			defer leave()
 		} else {
-			r.Incoming.ExpectAtOnce()
+			r.Incoming.ExpectAtOnce() // the share is used up, so this client must not keep the gateway waiting
 		}
 	}
 	return io.ReadAll(http.MaxBytesReader(w, r.Body, maxQuery))
@@ -126,6 +127,7 @@ func (g *gateway) objectListMemory(r *request.Request) int64 {
 	}
 	if keys, err := strconv.ParseInt(r.Query.Get("max-keys"), 10, 32); err == nil {
 		keys = min(max(keys, 0), request.MaxListKeys)
+		// page is the memory of a full page. A listing with max-keys=100 needs a tenth of it.
 		return page * keys / request.MaxListKeys
 	}
 	return page

@@ -13,8 +13,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/encryption"
 )
 
-// announce tells om regularly that the gateway takes requests, for "ozone admin ok-to-stop", and answers om's trials of
-// encryption keys, until ctx ends.
+// announce tells om regularly, until ctx ends, that the gateway takes requests. "ozone admin ok-to-stop" needs to know
+// that. om's reply may contain a trial: encrypted data keys that the gateway is asked to unwrap, to show that it has
+// the master keys. announce answers those too.
 func (s *Server) announce(ctx context.Context) {
 	self := client.Announcement{
 		Name: s.name(), IP: s.ip(), Machine: s.cfg.Machine, BootID: cmp.Or(s.cfg.BootID, bootid.Read()),
@@ -52,7 +53,9 @@ func (s *Server) sendAnnouncement(ctx context.Context, announcement client.Annou
 	return trial
 }
 
-// answerTrial tells om which data keys of a trial this gateway can unwrap, or makes a step of a rewrap.
+// answerTrial tries to unwrap each data key that om has sent in trial, and reports the errors to om. If om asks for it,
+// answerTrial also performs one step of a rewrap, which wraps stored data keys anew. The answer travels in an
+// announcement.
 func (s *Server) answerTrial(ctx context.Context, self client.Announcement, trial client.KeyTrial) {
 	answer := self
 	answer.TrialID = trial.ID
@@ -69,7 +72,7 @@ func (s *Server) answerTrial(ctx context.Context, self client.Announcement, tria
 	if trial.RewrapFrom != nil {
 		answer.Rewrap = s.store.RewrapStep(ctx, trial.RewrapFrom, s.cfg.MasterKeys.Rewrapper())
 	}
-	if ctx.Err() == nil {
+	if ctx.Err() == nil { // the errors of a stopping gateway say nothing about the keys
 		s.sendAnnouncement(ctx, answer)
 	}
 }

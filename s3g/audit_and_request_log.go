@@ -22,6 +22,7 @@ func (g *gateway) audit(o *request.Outcome) {
 	if !g.cfg.Secure {
 		return
 	}
+	// Operations such as CORS preflights are recorded only if a permission was decided.
 	if o.Verdict == nil && g.unaudited[o.Request.Op] {
 		return
 	}
@@ -45,20 +46,21 @@ func (g *gateway) audit(o *request.Outcome) {
 	}
 	// Records have the level info. For those that must appear in any case, the logger's level is lowered to that.
 	log := g.auditLog
-	isOfUser := caller != nil || v.Allowed
-	isHiddenDenial := decision == "denied" && log.GetLevel() > zerolog.InfoLevel
+	isKnownOrAllowed := caller != nil || v.Allowed
+	isDenialBelowLevel := decision == "denied" && log.GetLevel() > zerolog.InfoLevel
 	switch {
-	case isOfUser && g.rowOf[r.Op].administrative(r, v):
+	case isKnownOrAllowed && g.rowOf[r.Op].administrative(r, v):
 		log = log.Level(zerolog.InfoLevel)
 	case user == identity.Anonymous: // scanners of the internet would fill the default log
-	case isHiddenDenial && g.denied.Allow(time.Now(), g.log):
+	case isDenialBelowLevel && g.denied.Allow(time.Now(), g.log):
 		log = log.Level(zerolog.InfoLevel)
 	}
 	line := log.Info().Str("log", "audit").Str("user", user)
 	if caller != nil && caller.WebIdentity != "" {
 		line.Str("web_identity", caller.WebIdentity).Str("person", caller.Actor())
 	}
-	if r.Caller != nil || v.Reason == s3err.SignatureDoesNotMatch.Code { // an unknown key may be a mistyped secret
+	// Only an access key that exists is logged: an unknown one may be a secret that was typed into the wrong field.
+	if r.Caller != nil || v.Reason == s3err.SignatureDoesNotMatch.Code {
 		line.Str("access_key", r.Auth.AccessKey)
 	}
 	line.Str("op", cmp.Or(v.Op, r.Operation())).Str("action", v.Action).Str("resource", v.Resource)

@@ -24,6 +24,8 @@ func (g *gateway) checkBrowser(w *frontend.Writer, r *request.Request, on *reque
 	// A service worker would stay in the browser, and could replace what the console shows.
 	case w.Isolate && r.Header.Get("Service-Worker") != "":
 		return s3err.AccessDenied.With("Objects at the address of the web console cannot be service workers.")
+	// There is no danger if the store needs secret credentials, from a CORS preflight, or from other programs than
+	// browsers.
 	case !g.cfg.admitsAnybody(), r.Method == http.MethodOptions, !browser.Sends(r.Header):
 		return nil
 	}
@@ -43,6 +45,7 @@ func (g *gateway) checkBrowser(w *frontend.Writer, r *request.Request, on *reque
 	if page == "" { // no other website has sent the request
 		return nil
 	}
+	// A link or an image is harmless, because the browser does not let the page read the response.
 	harmlessRead := reads && !exposedToPage(r.Header)
 	if harmlessRead || g.allowsPage(r, on, page) {
 		return nil

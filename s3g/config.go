@@ -92,6 +92,7 @@ func (c *Config) Validate() error {
 	if !request.PlausibleRegion(c.Region) || c.Region == "" {
 		return fmt.Errorf("s3g: invalid region %q", c.Region)
 	}
+	// The two keys must be both set or both empty.
 	if (c.RootAccessKey == "") != (c.RootSecretKey == "") {
 		return errors.New("s3g: an administrator needs both mini.s3g.root.access.key and mini.s3g.root.secret.key")
 	}
@@ -131,6 +132,8 @@ func FromConf(c *conf.Config) (cfg Config, err error) {
 	c.Fill(&cfg)
 	cfg.Memory = memory.FromConf(c)
 	cfg.ChosenMode = c.AcceptsOpenMode()
+	// In open mode or with the default password, any web page could use the store. The default CORS rules then apply
+	// only to local pages.
 	cfg.LocalPagesOnly = cfg.admitsAnybody() && !c.IsSet("mini.s3g.cors.origins")
 	for i, d := range cfg.Domains {
 		cfg.Domains[i] = strings.ToLower(strings.Trim(d, "."))
@@ -153,7 +156,7 @@ func FromConf(c *conf.Config) (cfg Config, err error) {
 		return cfg, fmt.Errorf("s3g: %w", err)
 	}
 	cfg.Audit.Authorities = cfg.Authorities
-	if err := cfg.encryption(c); err != nil {
+	if err := cfg.readEncryption(c); err != nil {
 		return cfg, err
 	}
 	return cfg, cfg.Validate()
@@ -169,7 +172,8 @@ func ClusterKeysFromConf(c *conf.Config) (*sse.Keyring, error) {
 	return cfg.ClusterKeys, err
 }
 
-// readClusterKeys reads the key file only once, so that the backup gets exactly the keys in use, even from a pipe.
+// readClusterKeys loads the master keys of server-side encryption from the settings or from the key file. It also keeps
+// their text for the backup, because a second read of the file could give other keys, or nothing if it is a pipe.
 func (cfg *Config) readClusterKeys(c *conf.Config) error {
 	text, err := encryption.ReadKeys(c, keyfile.Read)
 	if err != nil || text == nil {
@@ -177,21 +181,22 @@ func (cfg *Config) readClusterKeys(c *conf.Config) error {
 	}
 	cfg.ClusterKeysText = text
 	cfg.ClusterKeys, err = sse.ParseKeyring(text)
-	if c.String("ozone.s3g.sse.keys") != "" {
+	if c.String("ozone.s3g.sse.keys") != "" { // the keys are in the setting itself, and no file is involved
 		return err
 	}
 	file := c.String("ozone.s3g.sse.key.file")
 	if err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
+	// The gateway rereads ClusterKeysFile to notice if a restart would lose keys. A pipe cannot be reread.
 	if info, _ := os.Stat(file); info != nil && info.Mode().IsRegular() {
 		cfg.ClusterKeysFile = file
 	}
 	return nil
 }
 
-// encryption reads the settings of server-side encryption.
-func (cfg *Config) encryption(c *conf.Config) (err error) {
+// readEncryption reads the settings of server-side encryption.
+func (cfg *Config) readEncryption(c *conf.Config) (err error) {
 	if err := cfg.readClusterKeys(c); err != nil {
 		return fmt.Errorf("s3g: %w", err)
 	}

@@ -32,6 +32,8 @@ func (g *gateway) consolePage(r *http.Request) http.Handler {
 	switch {
 	case request.WebsiteBucket(host) != "":
 		return nil
+	// With Ozone's parameter ?browser, a bucket's URL leads to its page in the console. Without that parameter,
+	// toBucketPage returns nil, here and at the end.
 	case bucket != "" && r.URL.Path == "/":
 		domain := host[len(bucket)+len("."):]
 		return toBucketPage(r, "//"+domain, bucket)
@@ -42,6 +44,7 @@ func (g *gateway) consolePage(r *http.Request) http.Handler {
 	case isConsoleFile:
 		return g.console
 	case r.URL.Path == iam.CallbackPath && g.cfg.SingleSignOn.ConfigURL != "":
+		// The browser returns from single sign-on, and the console needs the provider's answer in the query.
 		return http.RedirectHandler(console.Path+"?"+r.URL.RawQuery, http.StatusSeeOther)
 	case r.URL.Path == "/" && r.URL.RawQuery == "":
 		return http.RedirectHandler(console.Path, http.StatusSeeOther)
@@ -64,6 +67,7 @@ func toBucketPage(r *http.Request, service, bucket string) http.Handler {
 // is usually a proxy, behind which the address of the console is unknown.
 func (g *gateway) toConsoleAddress(r *http.Request, host string) http.Handler {
 	_, port, _ := net.SplitHostPort(g.cfg.ConsoleAddress) // the gateway listens there
+	// Port 0 stands for any free port, so the configuration does not say where to redirect.
 	if name, _, err := net.SplitHostPort(host); err == nil && port != "0" {
 		page := url.URL{Host: net.JoinHostPort(name, port), Path: console.Path, RawQuery: r.URL.RawQuery}
 		return http.RedirectHandler(page.String(), http.StatusSeeOther)

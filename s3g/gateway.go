@@ -72,24 +72,24 @@ func newGateway(cfg Config, store storage.Store, m *metrics, log zerolog.Logger)
 	base := store
 	store = &history.Store{Store: withOptionalObjects(base), Base: base}
 	cfg.CacheBytes = cfg.Memory.Documents()
-	who, err := access.New(cfg.Security, store, guessing.NewBrake(cfg.MaxDelayed(), log))
+	control, err := access.New(cfg.Security, store, guessing.NewBrake(cfg.MaxDelayed(), log))
 	if err != nil {
 		return nil, err
 	}
 	g := &gateway{
-		cfg: cfg, store: store, log: log, auditLog: log, metrics: m, access: who,
-		encryption: encryption.New(cfg.MasterKeys, store, who),
+		cfg: cfg, store: store, log: log, auditLog: log, metrics: m, access: control,
+		encryption: encryption.New(cfg.MasterKeys, store, control),
 		admission:  frontend.NewAdmission(cfg.Config),
 		health:     &health{},
 		console:    console.New(cfg.Secure, cfg.Region, cfg.PublicURL),
 		denied:     &frontend.FailureLog{Kind: "denied"},
 		refused:    &frontend.FailureLog{Kind: "unauthenticated"},
 	}
-	g.buckets = buckets.New(cfg.Defaults, store, who, g.encryption, log)
-	g.objects = &objects.Service{Store: store, Access: who, Encryption: g.encryption, Buckets: g.buckets,
+	g.buckets = buckets.New(cfg.Defaults, store, control, g.encryption, log)
+	g.objects = &objects.Service{Store: store, Access: control, Encryption: g.encryption, Buckets: g.buckets,
 		Aborted: objects.NewAbortedUploads(), Classes: cfg.Classes}
-	g.consoleAPI = &api.Service{Store: store, Access: who, Encryption: g.encryption}
-	g.history = &history.Service{Store: base, Access: who, DefaultOwnership: cfg.ObjectOwnership}
+	g.consoleAPI = &api.Service{Store: store, Access: control, Encryption: g.encryption}
+	g.history = &history.Service{Store: base, Access: control, DefaultOwnership: cfg.ObjectOwnership}
 	g.optional = newOptional(g)
 	g.buildRouteTable()
 	g.endpoints = []request.Endpoint{
@@ -116,6 +116,8 @@ func (g *gateway) buildRouteTable() {
 			row.public = true
 		}
 		bySignature := !row.public && row.identify == nil
+		// The audit log records all requests that are identified by their signature. It records the others only if they
+		// get as far as a decision about permissions.
 		g.unaudited[row.op] = !bySignature
 		if bySignature {
 			row.identify = g.access.Authenticate
@@ -147,6 +149,8 @@ func (g *gateway) serveRequest(hw http.ResponseWriter, hr *http.Request, b *fron
 		Client: g.cfg.Proxies.Client(hr), Region: g.cfg.Region, Budget: new(authz.Budget),
 	}
 	outcome.Request = r
+	// At the address of the console, a stored HTML page could act with the console's credentials. So browsers must open
+	// responses from there in a sandbox.
 	w.Isolate = g.cfg.Secure && g.hasConsole(hr.Context(), r.Client.Host)
 	defer g.finish(outcome)
 	g.metrics.inFlight.Inc()
@@ -155,7 +159,7 @@ func (g *gateway) serveRequest(hw http.ResponseWriter, hr *http.Request, b *fron
 	ctx, span := tracing.Begin(rpc.WithRequestID(hr.Context(), r.ID), g.cfg.Traces, hr.Header)
 	outcome.Span = span
 	r.Request = hr.WithContext(ctx)
-	r.Host = r.Client.Host
+	r.Host = r.Client.Host // behind a proxy, the host that the client has addressed
 	if b != nil {
 		r.Body = b
 	}
@@ -192,7 +196,7 @@ func (g *gateway) perform(w http.ResponseWriter, r *request.Request, row *row, o
 	if err := row.identify(r); err != nil {
 		return err
 	}
-	if row.handle == nil {
+	if row.handle == nil { // the operation is not implemented
 		if g.cfg.Secure && r.Auth.Kind == sigv4.Anonymous {
 			return s3err.AccessDenied
 		}
@@ -201,7 +205,9 @@ func (g *gateway) perform(w http.ResponseWriter, r *request.Request, row *row, o
 	if err := cmp.Or(row.checkParams(r.Query, r.Request), request.CheckHeaders(r)); err != nil {
 		return err
 	}
-	if !isShortQuery(r) { // serveIAM admits those, once their caller is known
+	// The request counts towards its user's share of the connections (enter), and waits for memory (admit). For a short
+	// request to IAM or STS, serveIAM does both, because the caller is known only after the body.
+	if !isShortQuery(r) {
 		leave, err := g.enter(r)
 		if err != nil {
 			return err
@@ -211,6 +217,7 @@ func (g *gateway) perform(w http.ResponseWriter, r *request.Request, row *row, o
 			return err
 		}
 	}
+	// A path below .snapshot/ becomes the real key and a point in time, which is what policies must see.
 	if err := g.history.Locate(r); err != nil {
 		return err
 	}
@@ -261,7 +268,8 @@ func (g *gateway) finish(o *request.Outcome) {
 	w := o.Response
 	broken := false
 	if p := recover(); p != nil {
-		broken = w.Status != 0         // the response has begun, and must not look complete
+		broken = w.Status != 0 // the response has begun, and must not look complete
+		// ErrAbortHandler is net/http's way to end a request on purpose, and no bug to log.
 		if p != http.ErrAbortHandler { //nolint:errorlint // the value net/http compares
 			g.log.Error().Str("request_id", r.ID).Str("op", r.Operation()).Interface("panic", p).
 				Bytes("stack", debug.Stack()).Msg("panic in a request handler")
@@ -273,7 +281,7 @@ func (g *gateway) finish(o *request.Outcome) {
 		note(o)
 	}
 	if broken || w.Abort {
-		r.Incoming.Abort()
+		r.Incoming.Abort() // breaks the connection
 	}
 }
 
@@ -281,7 +289,7 @@ func (g *gateway) finish(o *request.Outcome) {
 // the connection instead.
 func (g *gateway) sendError(w *frontend.Writer, r *request.Request, err error) {
 	r.Record.Failed(err)
-	if w.Status != 0 {
+	if w.Status != 0 { // a status has been sent
 		w.Abort = true
 		return
 	}
@@ -290,6 +298,6 @@ func (g *gateway) sendError(w *frontend.Writer, r *request.Request, err error) {
 		w.Abort = true
 		return
 	}
-	r.Incoming.Refuse(w.Header())
+	r.Incoming.Refuse(w.Header()) // tells the client to stop sending a large body
 	request.WriteError(w, r, err)
 }

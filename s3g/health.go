@@ -77,7 +77,7 @@ var healthPaths = map[string]bool{
 // stopped responding is still alive. As on MinIO, the check of the cluster also fails if the store is read-only.
 // With ?maintenance=true, its status is 412 if the cluster cannot do without this machine.
 func (g *gateway) serveHealth(w http.ResponseWriter, r *http.Request) bool {
-	ofStore, ok := healthPaths[r.URL.Path]
+	checksStore, ok := healthPaths[r.URL.Path]
 	if !ok || !g.isUnsignedServiceRead(r) {
 		return false
 	}
@@ -86,8 +86,8 @@ func (g *gateway) serveHealth(w http.ResponseWriter, r *http.Request) bool {
 		w.Header()["X-Minio-Server-Status"] = []string{"offline"}
 	}
 	readOnly := r.URL.Path == "/minio/health/cluster" && g.isReadOnly()
-	storeIsDown := ofStore && state.err != nil
-	asksToStop := ofStore && r.URL.Query().Get("maintenance") == "true"
+	storeIsDown := checksStore && state.err != nil
+	asksToStop := checksStore && r.URL.Query().Get("maintenance") == "true"
 	switch {
 	case state.starting, storeIsDown, readOnly:
 		w.WriteHeader(http.StatusServiceUnavailable)

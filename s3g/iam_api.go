@@ -28,17 +28,20 @@ func (g *gateway) iamAPI() request.Endpoint {
 		}
 		err := r.ReadQuery()
 		auth := r.Header.Get("Authorization")
+		// Without a signature in the headers, the parameter Action is in the query, or in a form that has not been read
+		// yet.
 		if auth == "" {
 			form := r.Method == http.MethodPost &&
 				strings.HasPrefix(r.Header.Get("Content-Type"), "application/x-www-form-urlencoded")
 			return form || r.Query.Get("Action") != "", err
 		}
+		// The credential scope of a signature names the service: KEY/DATE/REGION/iam/aws4_request.
 		return strings.Contains(auth, "/iam/aws4_request") || strings.Contains(auth, "/sts/aws4_request"), err
 	}}
 }
 
-// serveIAM handles POST, or GET with the parameter Action, of the service: IAM and STS. The
-// signature covers the body, whose hash most clients do not send.
+// serveIAM handles requests to IAM and STS: POST /, or GET / with the parameter Action. It reads the body before it
+// authenticates the caller, because the signature covers the hash of the body, and most clients do not send that hash.
 func (g *gateway) serveIAM(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	body, err := g.readQuery(w, r)
 	if err != nil {
@@ -48,7 +51,9 @@ func (g *gateway) serveIAM(w http.ResponseWriter, r *request.Request, on *reques
 	sum := sha256.Sum256(body)
 	// A refusal is sent only after the form has been parsed, because the error document depends on its Version.
 	refusal := g.access.AuthenticateQuery(r, hex.EncodeToString(sum[:]))
-	if isShortQuery(r) { // the request now waits in the queue of its caller, and not behind strangers
+	// perform has not admitted a short request yet. Now that the caller is known, the request waits for memory in that
+	// caller's queue, and not behind anonymous requests.
+	if isShortQuery(r) {
 		leave, err := g.enter(r)
 		if err != nil {
 			return err
@@ -76,6 +81,7 @@ func (g *gateway) serveIAM(w http.ResponseWriter, r *request.Request, on *reques
 		iam.WriteError(w, r.ID, form.Get("Version"), refusal)
 		return nil
 	}
+	// The memory for the response depends on the action.
 	if err := g.admitIAM(r, form.Get("Action")); err != nil {
 		return err
 	}
@@ -83,8 +89,9 @@ func (g *gateway) serveIAM(w http.ResponseWriter, r *request.Request, on *reques
 	q.AccessKey = r.Auth.AccessKey
 	q.Secret = r.Secret
 	q.Token = r.Token
+	// Serve sends the response, also after an error. Its result, nil for a success, is only for the logs.
 	r.Record.Failed(g.access.IAM.Serve(r.Context(), w, q))
-	// Serve also identifies the users of identity providers.
+	// Serve has filled in its decision in q. For a user of an identity provider, it has also set the caller.
 	r.Record.Decided(request.Verdict{Action: q.Action, Resource: q.Resource, Decision: q.Decision, Caller: q.Caller,
 		Names: q.Names()})
 	return nil

@@ -29,7 +29,9 @@ type saturation struct {
 	waits    client.Waits
 }
 
-// update takes the present state of the queues, and returns the result of the last complete period.
+// update returns what requests have waited for in the last complete period: memory, datanodes or processors. The
+// arguments are totals since the start, and s holds those from the beginning of the period. runnable is the time that
+// goroutines have waited for a processor.
 func (s *saturation) update(now time.Time, requests fairqueue.Stats, queues client.Load,
 	runnable time.Duration) client.Waits {
 	s.mu.Lock()
@@ -87,7 +89,8 @@ type refusals struct {
 	last    time.Time // when total last grew
 }
 
-// update takes the number of refusals since the start, and returns the number since the last pause of refusalsShown.
+// update takes the number of refused requests since the gateway started, and returns how many of them belong to the
+// current overload. An overload is over once no request has been refused for the duration refusalsShown.
 func (r *refusals) update(now time.Time, total int) int {
 	if now.Sub(r.last) > refusalsShown { // the overload is over, so its refusals no longer count
 		r.earlier = r.total

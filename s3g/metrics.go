@@ -93,6 +93,7 @@ func (m *metrics) countShed(refused bool) {
 func (m *metrics) add(op string) {
 	o := &opMetrics{seconds: m.seconds.WithLabelValues(op)}
 	for i := range o.byStatus {
+		// The index is the first digit of the status, so 4 gets the label "4xx".
 		class := string(rune('0'+i)) + "xx"
 		if i == brokenConnection {
 			class = "0"
@@ -114,14 +115,15 @@ func (g *gateway) count(o *request.Outcome) {
 	m.byStatus[class].Inc()
 	isServerError := class == 5 && o.Err != nil
 	if isServerError && errors.Is(request.Translate(r, o.Err), s3err.SlowDown) {
-		g.metrics.countShed(true)
+		const refused = true // as opposed to an idle connection that was closed
+		g.metrics.countShed(refused)
 	}
 	m.seconds.Observe(o.Took.Seconds())
 	g.metrics.sent.Add(float64(w.Bytes))
 	if r.ContentLength > 0 {
 		g.metrics.received.Add(float64(r.ContentLength))
 	}
-	g.metrics.uncharted.Store(true)
+	g.metrics.uncharted.Store(true) // the console's load chart has something new to show
 }
 
 // chartLoad ends a step of the console's load chart.

@@ -37,11 +37,13 @@ func withOptionalObjects(store storage.Store) storage.Store {
 // maxScrapes is how many requests for metrics are answered at the same time. Others get 503.
 const maxScrapes = 4
 
-// newOptional returns the optional parts of a gateway that has all others.
+// newOptional returns the parts of a gateway that plain S3 does not need: MinIO's admin API, websites, access logs and
+// replication. They build on the other services of g, which must exist already.
 func newOptional(g *gateway) optional {
 	metrics := promhttp.HandlerFor(append(prometheus.Gatherers{g.metrics.registry}, g.cfg.Metrics...),
 		promhttp.HandlerOpts{MaxRequestsInFlight: maxScrapes})
 	replicator := &replication.Service{
+		// g.history.Store is the plain store, without the .snapshot/ folders that g.store adds.
 		Store: g.history.Store, Encryption: g.encryption, Memory: g.cfg.Memory, Log: g.log,
 		Authorities: g.cfg.Authorities, Transport: g.cfg.Transport,
 	}

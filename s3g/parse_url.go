@@ -31,6 +31,7 @@ func (g *gateway) locate(r *request.Request) error {
 	if headSize(r.Header) > maxHead {
 		return s3err.RequestHeaderSectionTooLarge.WithField("MaxSizeAllowed", strconv.Itoa(maxHead))
 	}
+	// Other APIs, such as websites and IAM, share the address of S3. Each recognises its own requests.
 	for i := range g.endpoints {
 		e := &g.endpoints[i]
 		if found, err := e.Finds(r); found {
@@ -57,7 +58,8 @@ func (g *gateway) locate(r *request.Request) error {
 	default:
 		r.Target.Level = request.Object
 	}
-	if r.Method == http.MethodOptions { // the query belongs to the request that follows
+	// A CORS preflight has the URL of the request that the browser wants to send next, so its query selects nothing.
+	if r.Method == http.MethodOptions {
 		return nil
 	}
 	if err := r.ReadQuery(); err != nil {
@@ -126,6 +128,7 @@ func (row *row) checkParams(q url.Values, r *http.Request) error {
 		switch {
 		case name == row.sub, slices.Contains(row.params, name), ignoredParam(name):
 			continue
+		// Only objects have versions, so here even a read is refused.
 		case name == "versionId" && row.level != request.Object:
 			return s3err.Argument(name, values[0], "This operation does not accept a version-id.")
 		case reads, isOtherAPI:

@@ -149,9 +149,10 @@ func (s *Server) expiringKeys(ctx context.Context, now time.Time) []problems.Fou
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	state, err := s.gateway.access.IAM.Directory().State(ctx, 0)
+	const anyVersion = 0 // a state that is a few seconds old will do
+	state, err := s.gateway.access.IAM.Directory().State(ctx, anyVersion)
 	if err != nil { // om does not respond, and would not take the report
-		return s.expiring
+		return s.expiring // the previous result
 	}
 	p := problems.Found{Kind: problems.AccessKeysExpiring}
 	for _, k := range state.ExpiringAccessKeys(now) {

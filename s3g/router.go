@@ -23,7 +23,9 @@ type router struct {
 // newRouter returns a router with a route for each row.
 func newRouter(rows []row) *router {
 	t := &router{targets: map[request.Target]*mux.Router{}, rows: map[*mux.Route]*row{}}
-	for i := range rows { // the first route that matches wins, so those with a second parameter come first
+	// Some operations differ only in a second query parameter, row.with: ?annotation&annotationName is not ?annotation.
+	// The first route that matches wins, so the rows with such a parameter are added first.
+	for i := range rows {
 		if rows[i].with != "" {
 			t.add(&rows[i]).MatcherFunc(func(r *http.Request, _ *mux.RouteMatch) bool {
 				return r.URL.Query().Has(rows[i].with)
@@ -58,6 +60,7 @@ func (t *router) find(r *request.Request) (*row, error) {
 		}
 		return t.rows[m.Route], nil
 	}
+	// No row has this target, with any method.
 	sub := r.Target.Sub
 	if r.Target.Level == request.Object && t.implementsForBuckets(sub) { // such as GET /bucket/key?policy
 		return nil, s3err.InvalidRequest.Withf("There is no such thing as the ?%s sub-resource for a key", sub)

@@ -96,6 +96,7 @@ func (g *gateway) routes() []row {
 // objectRows read and write objects, also in parts.
 func (g *gateway) objectRows() []row {
 	o := g.objects
+	// These wrappers let replication and imports keep the date and the id that a version has in another store.
 	im := imported.Handlers{Service: g.objects}
 	return at(request.Object, []row{
 		{method: "GET", op: "GetObject", params: getParams, routine: always, handle: o.GetObject},
@@ -129,6 +130,7 @@ func (g *gateway) objectPropertyRows() []row {
 	a := g.access
 	o := g.objects
 	b := g.buckets
+	// These wrappers handle changes that replication copies from another store.
 	im := imported.Handlers{Service: g.objects}
 	return at(request.Object, []row{
 		{method: "GET", sub: "tagging", op: "GetObjectTagging", params: versionParam, routine: always,
@@ -168,7 +170,8 @@ func (g *gateway) objectPropertyRows() []row {
 	})
 }
 
-// bucketRows are about buckets and their contents.
+// bucketRows returns the routes that create, delete and list a bucket, and those for objects that are sent to the
+// bucket's URL. With "decides", the handler checks the permissions itself, and the text says why.
 func (g *gateway) bucketRows() []row {
 	a := g.access
 	o := g.objects
@@ -219,7 +222,7 @@ func (g *gateway) bucketAccessRows() []row {
 	})
 }
 
-// bucketSettingRows are about the other settings of buckets.
+// bucketSettingRows returns the routes for the settings of buckets, except those about access and replication.
 func (g *gateway) bucketSettingRows() []row {
 	a := g.access
 	b := g.buckets
@@ -382,7 +385,7 @@ func (g *gateway) absentSettingRows() []row {
 	})
 }
 
-// serviceRows name no bucket.
+// serviceRows returns the routes of the operations whose URL names no bucket.
 func (g *gateway) serviceRows() []row {
 	b := g.buckets
 	c := g.consoleAPI
@@ -420,7 +423,8 @@ func (g *gateway) serviceRows() []row {
 	})
 }
 
-// endpointRows are for what clients reach at the address of S3 besides S3 itself.
+// endpointRows returns the routes of the other APIs that share the address of S3. With "identify: later", the handler
+// identifies the caller itself. With "decides", it also checks the permissions itself, and the text says why.
 func (g *gateway) endpointRows() []row {
 	b := g.buckets
 	return slices.Concat(

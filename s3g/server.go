@@ -209,11 +209,13 @@ func (s *Server) watch(ctx context.Context) {
 		case <-report:
 			s.reportProblems(ctx)
 		case <-repeat: // a new leader of om does not know the earlier reports
+			// The report is repeated if om has accepted problems before, or if there are problems that it has not got
+			// yet.
 			if s.reported || len(s.found)+len(s.expiring) > 0 {
 				s.reportProblems(ctx)
 			}
 		case <-save:
-			s.saveUses(ctx)
+			s.saveUses(ctx) // when each access key was last used
 		case <-warn:
 			s.warnOpen()
 		}
@@ -250,7 +252,9 @@ func (s *Server) flush() error {
 	ctx, cancel := context.WithTimeout(context.Background(), lastLogTimeout)
 	defer cancel()
 	s.gateway.accessLogs.Flush(ctx)
-	s.saveUses(ctx)
+	s.saveUses(ctx) // when each access key was last used
+	// Problems such as lost HTTPS leave the status. The next start may have another port, and could then not withdraw
+	// this report.
 	s.withdrawLosses(ctx)
 	if s.audit == nil {
 		return nil

@@ -24,8 +24,9 @@ func (s *Server) watchLosses(ctx context.Context) {
 	}
 }
 
-// findLosses returns a problem if the store has had HTTPS and this gateway has none, and another if access keys of root
-// have ended. If this gateway has HTTPS, findLosses records that for later starts.
+// findLosses returns a problem for each thing that worked before this start and no longer does: HTTPS, and access keys
+// of root. If this gateway has HTTPS, findLosses records that in the IAM directory, so that a later start without HTTPS
+// is noticed.
 func (s *Server) findLosses(ctx context.Context) (found []problems.Found, _ error) {
 	if err := s.ready(); err != nil {
 		return nil, err

@@ -31,7 +31,8 @@ func (s *Server) watchSignIn(ctx context.Context) {
 		}
 		failing = reason != ""
 		if recorded && service.HasHadSeveralRootPasswords() {
-			// After a change, the former password works until the last gateway has the new one.
+			// After a change of root's password, the former one works until the last gateway has the new one. So the
+			// gateways are compared until they agree, and again whenever IAM says that another password is in use.
 			if !agreed || service.RootPasswordsDiffer(ctx) {
 				agreed = s.compareRootPasswords(ctx)
 			}
@@ -48,8 +49,9 @@ func (s *Server) watchSignIn(ctx context.Context) {
 // needs to know until when the former password has worked.
 func (s *Server) compareRootPasswords(ctx context.Context) bool {
 	service := s.gateway.access.IAM
-	_, changed := service.RootPasswordChange()
-	agree, err := s.store.GatewaysShareRootPassword(ctx, changed)
+	// Passwords are compared by the time at which they were set.
+	_, changedAt := service.RootPasswordChange()
+	agree, err := s.store.GatewaysShareRootPassword(ctx, changedAt)
 	if err != nil {
 		return false
 	}
