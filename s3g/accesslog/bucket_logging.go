@@ -99,7 +99,7 @@ func (s *Service) checkLogging(r *request.Request, on *request.Resource, b clien
 	if !request.PlausibleBucket(l.TargetBucket) {
 		return refused
 	}
-	target, err := s.store.GetBucket(r.Context(), client.S3Bucket(l.TargetBucket), "")
+	target, err := s.store.GetBucket(r.Context(), client.S3Bucket(l.TargetBucket), anyOwner)
 	if errors.Is(err, ozerr.BucketNotFound) {
 		return refused
 	}
@@ -112,6 +112,7 @@ func (s *Service) checkLogging(r *request.Request, on *request.Resource, b clien
 	if target.Owner != b.Owner {
 		return refused.With("The owner for the bucket to be logged and the target bucket must be the same.")
 	}
+	// delivery is the question whether the logging service may write to the target.
 	delivery, err := s.delivery(r.Context(), b, target, l.TargetPrefix)
 	if err != nil {
 		return err
@@ -133,6 +134,7 @@ func (s *Service) checkLogging(r *request.Request, on *request.Resource, b clien
 	return nil
 }
 
+// validKeyFormat reports whether f, the optional format of the keys of log objects, is one that AWS accepts.
 func validKeyFormat(f *s3xml.TargetObjectKeyFormat) bool {
 	if f == nil || f.Partitioned == nil {
 		return true
@@ -158,7 +160,8 @@ func (s *Service) delivery(ctx context.Context, source, target client.Bucket, pr
 // deliveryKeys holds the condition keys for delivering a log.
 type deliveryKeys struct{ source string }
 
-// Values implements authz.ConditionKeys.
+// Values implements authz.ConditionKeys. It returns what the conditions of a policy see when the logging service writes
+// the log of the bucket k.source.
 func (k deliveryKeys) Values(name string) []string {
 	switch name {
 	case "aws:sourcearn":

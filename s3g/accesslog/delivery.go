@@ -66,6 +66,7 @@ type batch struct {
 // New returns a log without lines. Lines are collected for the interval, and Run delivers them.
 // They may take memory bytes. lost is called with the number of lines that could not be stored.
 func New(find Finder, interval time.Duration, memory int64, lost func(lines float64), log zerolog.Logger) *Log {
+	// quiet remembers the buckets that have no log.
 	quiet, err := lru.New[string, time.Time](maxQuiet)
 	if err != nil {
 		panic(err) // the size is not positive
@@ -92,7 +93,8 @@ func (l *Log) Changed(bucket string) {
 	}
 }
 
-// Add adds a record. It never waits.
+// Add appends the line of a record to the batch of its bucket and day. It never waits: if the log is full, the line is
+// counted as lost.
 func (l *Log) Add(r *Record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -107,7 +109,7 @@ func (l *Log) Add(r *Record) {
 	if b == nil {
 		b = &batch{since: time.Now()}
 		l.batches[id] = b
-		l.notify()
+		l.notify() // wakes Run, which finds out whether the bucket has a log
 	}
 	before := len(b.lines)
 	b.lines = r.appendTo(b.lines)
@@ -136,7 +138,8 @@ func (l *Log) Run(ctx context.Context) {
 	unregister := context.AfterFunc(ctx, cancelAfterGrace)
 	defer unregister()
 	for ticks.Wait(ctx, ticks.UntilNext(min(tick, l.interval)), l.wake) {
-		l.deliver(delivering, false)
+		const all = false // only the batches that are due
+		l.deliver(delivering, all)
 	}
 }
 
@@ -150,11 +153,11 @@ func (l *Log) deliver(ctx context.Context, all bool) {
 		if ctx.Err() != nil {
 			return
 		}
-		n, err := l.store(ctx, id, b, all)
+		doneBytes, err := l.store(ctx, id, b, all)
 		if err != nil {
 			l.log.Warn().Err(err).Str("bucket", id.bucket).Msg("could not store the access log of a bucket, will retry")
 		}
-		l.settle(id, n, err)
+		l.settle(id, doneBytes, err) // removes those bytes from the batch, or schedules the next attempt
 	}
 }
 
@@ -233,6 +236,7 @@ func (l *Log) settle(id batchID, n int, err error) {
 // encryption.
 func (s *Service) putLog(ctx context.Context, b client.Bucket, key string, content []byte) error {
 	ctx = client.WithCaller(ctx, b.Owner)
+	// This request is never sent. payload.Open, which computes the ETag and the checksum, needs one.
 	r, err := http.NewRequestWithContext(ctx, http.MethodPut, "/", bytes.NewReader(content))
 	if err != nil {
 		return err

@@ -126,7 +126,7 @@ var resources = map[string]string{
 // Operation returns AWS's name of an operation, such as REST.GET.OBJECT. sub is the query parameter
 // that selects it.
 func Operation(method, sub string, ofObject, isCopy bool) string {
-	resource, renamed := resources[sub]
+	resource, renamed := resources[sub]         // AWS's name, if it differs from the parameter
 	aboutObject := ofObject || method == "POST" // forms are sent to the bucket
 	needsObjectPrefix := sub == "tagging" || sub == "attributes"
 	switch {

@@ -35,7 +35,7 @@ func (s *Service) AddRequest(o *request.Outcome) {
 	}
 	if o.Err != nil {
 		e := request.Translate(r, o.Err)
-		if e.Is(s3err.NoSuchBucket) {
+		if e.Is(s3err.NoSuchBucket) { // a missing bucket has no log
 			return
 		}
 		line.ErrorCode = e.Code
@@ -53,7 +53,9 @@ func (s *Service) AddRequest(o *request.Outcome) {
 		line.TLSVersion = strings.Replace(tls.VersionName(r.TLS.Version), "TLS ", "TLSv", 1)
 	}
 	s.Add(line)
-	for _, d := range o.Deletions { // a line for each key, without long headers: a small request could fill the log
+	// DeleteObjects also gets a line for each key. Those lines omit the URL and the headers, whose repetition would let
+	// one small request fill the log.
+	for _, d := range o.Deletions {
 		one := *line
 		one.Operation = "BATCH.DELETE.OBJECT"
 		one.Key = d.Key

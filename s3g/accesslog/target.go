@@ -11,6 +11,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 )
 
+// anyOwner, as the expected owner in a call to the store, accepts a bucket whoever owns it.
+const anyOwner = ""
+
 // Target is where the access log of a bucket goes.
 type Target struct {
 	Owner  string // canonical id of the owner of the bucket with the log
@@ -25,7 +28,8 @@ type Target struct {
 	Put func(ctx context.Context, key string, content []byte) error
 }
 
-// key returns a new key for lines of a day, as AWS builds it.
+// key returns a new key for a log object with lines of that day, in one of AWS's two formats: PREFIX + TIME-RANDOM or,
+// if partitioned, PREFIX + ACCOUNT/REGION/BUCKET/YYYY/MM/DD/TIME-RANDOM.
 func (t *Target) key(bucket string, day, now time.Time) string {
 	const format = "2006-01-02-15-04-05-"
 	unique := rand.Text()[:16]
@@ -42,7 +46,7 @@ func (t *Target) key(bucket string, day, now time.Time) string {
 // findTarget returns where the access log of a bucket goes, nil if it has none or if the target bucket
 // no longer accepts it.
 func (s *Service) findTarget(ctx context.Context, name string) (*Target, error) {
-	source, err := s.store.GetBucket(ctx, client.S3Bucket(name), "")
+	source, err := s.store.GetBucket(ctx, client.S3Bucket(name), anyOwner)
 	if err != nil {
 		return nil, unlessMissing(err)
 	}
@@ -50,11 +54,13 @@ func (s *Service) findTarget(ctx context.Context, name string) (*Target, error) 
 	if !ok || err != nil {
 		return nil, err
 	}
-	target, err := s.store.GetBucket(ctx, client.S3Bucket(l.TargetBucket), "")
+	target, err := s.store.GetBucket(ctx, client.S3Bucket(l.TargetBucket), anyOwner)
 	if err != nil {
 		return nil, unlessMissing(err)
 	}
 	if s.access.Secure {
+		// delivery is the question whether the logging service may write to the target. Only an explicit Deny stops the
+		// log, because the permission of the user who configured it was enough too.
 		delivery, err := s.delivery(ctx, source, target, l.TargetPrefix)
 		if err != nil {
 			return nil, err
