@@ -22,7 +22,8 @@ func (s *Service) PutBucketACL(w http.ResponseWriter, r *request.Request, on *re
 	if err != nil {
 		return err
 	}
-	acl, err := s.access.ReadACL(r, b.Owner, "", b)
+	const noSecondOwner = "" // only the ACL of an object has a bucket owner besides its own owner
+	acl, err := s.access.ReadACL(r, b.Owner, noSecondOwner, b)
 	if err != nil {
 		return err
 	}

@@ -26,6 +26,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
 
+// anyOwner, as the expected owner in a call to the store, accepts a bucket whoever owns it.
+const anyOwner = ""
+
 // Defaults holds settings that apply to all buckets.
 type Defaults struct {
 	ObjectOwnership  string   `conf:"mini.s3g.object.ownership.default"`
@@ -38,14 +41,14 @@ type Defaults struct {
 
 // Service handles the operations on buckets and their settings.
 type Service struct {
-	cfg        Defaults
-	store      storage.Store
-	access     *access.Control
-	encryption *encryption.Service
-	log        zerolog.Logger
-	openCORS   cors.Rules // for buckets without rules of their own; nil: none
-	cors       *cache.Documents[cors.Rules]
-	lifecycle  *cache.Documents[*expiration.Config]
+	cfg         Defaults
+	store       storage.Store
+	access      *access.Control
+	encryption  *encryption.Service
+	log         zerolog.Logger
+	defaultCORS cors.Rules // for buckets without rules of their own; nil: none
+	cors        *cache.Documents[cors.Rules]
+	lifecycle   *cache.Documents[*expiration.Config]
 
 	listening     context.Context // done when the gateway stops: ends endless responses
 	StopListening context.CancelFunc
@@ -56,8 +59,8 @@ func New(cfg Defaults, store storage.Store, who *access.Control, encryption *enc
 	log zerolog.Logger) *Service {
 	s := &Service{
 		cfg: cfg, store: store, access: who, encryption: encryption, log: log,
-		openCORS: cors.Open(cfg.CORSOrigins),
-		cors:     cache.NewDocuments(client.DocumentCORS, store, who.CacheBytes, cache.Content(cors.Parse)),
+		defaultCORS: cors.Open(cfg.CORSOrigins),
+		cors:        cache.NewDocuments(client.DocumentCORS, store, who.CacheBytes, cache.Content(cors.Parse)),
 		lifecycle: cache.NewDocuments(client.DocumentLifecycle, store, who.CacheBytes,
 			cache.Content(expiration.Decode)),
 	}
@@ -84,12 +87,14 @@ func (s *Service) CreateBucket(w http.ResponseWriter, r *request.Request, on *re
 	if o.ACL, o.Ownership, err = s.newBucketAccess(r, on); err != nil {
 		return err
 	}
+	// on.Gives has the region and the tags from the request's document, which was read for the authorization.
 	o.Location = on.Gives.Location
 	o.Documents = on.Gives.Documents
 	if err := s.access.AllowNewBucket(r, &o); err != nil {
 		return err
 	}
-	if o.Ownership == "" && s.cfg.ObjectOwnership != authz.ObjectWriter { // buckets without a setting have ObjectWriter
+	// The gateway's default applies. ObjectWriter need not be stored, because no setting means the same.
+	if o.Ownership == "" && s.cfg.ObjectOwnership != authz.ObjectWriter {
 		o.Ownership = s.cfg.ObjectOwnership
 	}
 	if asksForFork(r.Header) {
@@ -122,6 +127,7 @@ func ReadNewBucket(r *request.Request) (*request.Gives, error) {
 	case err != nil:
 		return new(request.Gives), err
 	case doc.Location != nil || doc.Bucket != nil:
+		// "session" selects the advice for directory buckets in the message.
 		return new(request.Gives), request.NotImplemented("CreateBucket of a directory bucket", "session")
 	case !request.PlausibleRegion(doc.LocationConstraint):
 		return new(request.Gives), s3err.InvalidLocationConstraint.WithField("LocationConstraint",
@@ -139,8 +145,8 @@ func ReadNewBucket(r *request.Request) (*request.Gives, error) {
 // createAttempts is how often createOrReset tries if the bucket is deleted at the same time.
 const createAttempts = 8
 
-// createOrReset creates a bucket, or resets the existing bucket of the caller. If the existing
-// bucket is deleted at the same time, it tries again.
+// createOrReset creates a bucket. If the caller already owns it, its ACL is reset instead, unless RecreateConflict asks
+// for an error. If the bucket is deleted between these two steps, createOrReset tries again.
 func (s *Service) createOrReset(r *request.Request, on *request.Resource, o client.CreateBucketOptions) error {
 	for range createAttempts {
 		_, err := s.store.CreateBucket(r.Context(), o)

@@ -20,23 +20,24 @@ import (
 // corsTimeout is how long FindCORS waits for the bucket.
 const corsTimeout = 2 * time.Second
 
-// FindCORS looks up the addressed bucket for NoteCORS. It is only for operations that do not look
-// up the bucket anyway, and whose responses a browser or a CDN may cache. In open mode, these are
-// listings and reads of missing objects. The timeout is short: if om does not respond, the
-// operation fails anyway, and this lookup must not double the time until then.
+// FindCORS looks up whether the addressed bucket has CORS rules, because the response then needs the header "Vary:
+// Origin". It is only for operations that do not look up the bucket anyway, and whose responses a browser or a CDN may
+// cache. In open mode, these are listings and reads of missing objects. The timeout is short: if om does not respond,
+// the operation fails anyway, and this lookup must not double the time until then.
 func (s *Service) FindCORS(r *request.Request, on *request.Resource) {
 	if on.Bucket != nil || r.Writer.Vary != nil { // the Vary header has been decided already
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), corsTimeout)
 	defer cancel()
-	if b, err := s.store.GetBucket(ctx, r.BucketRef(), ""); err == nil { // the operation returns the error
+	// An error is ignored, because the operation will meet it too.
+	if b, err := s.store.GetBucket(ctx, r.BucketRef(), anyOwner); err == nil {
 		r.NoteCORS(b)
 	}
 }
 
-// RulesOf returns the CORS rules for the addressed resource, and whether there are any. If the
-// bucket has no rules, it returns those of the configuration.
+// RulesOf returns the CORS rules for the addressed resource, and whether there are any. If the bucket has no rules, it
+// returns those from the gateway's configuration, s.defaultCORS.
 func (s *Service) RulesOf(r *request.Request, on *request.Resource) (rules cors.Rules, ok bool, err error) {
 	if r.Bucket != "" {
 		var b client.Bucket
@@ -45,7 +46,7 @@ func (s *Service) RulesOf(r *request.Request, on *request.Resource) (rules cors.
 		}
 	}
 	// The configured rules also apply to a bucket that does not exist, such as one that a page wants to create.
-	useConfigured := errors.Is(err, ozerr.BucketNotFound) && s.openCORS != nil
+	useConfigured := errors.Is(err, ozerr.BucketNotFound) && s.defaultCORS != nil
 	failed := err != nil && !useConfigured
 	if ok || failed {
 		return rules, ok, err
@@ -53,7 +54,7 @@ func (s *Service) RulesOf(r *request.Request, on *request.Resource) (rules cors.
 	if s.cfg.LocalPagesOnly && browser.Page(r.Header, r.Host) != "" { // a page of the internet
 		return nil, false, nil
 	}
-	return s.openCORS, s.openCORS != nil, nil
+	return s.defaultCORS, s.defaultCORS != nil, nil
 }
 
 // AllowOrigin sets the CORS headers of the response to a request of a web page, whether it
@@ -61,17 +62,18 @@ func (s *Service) RulesOf(r *request.Request, on *request.Resource) (rules cors.
 // Requests without Origin return at once.
 func (s *Service) AllowOrigin(w *frontend.Writer, r *request.Request, on *request.Resource) {
 	q := cors.Request{Origin: r.Header.Get("Origin"), Method: r.Method}
-	if s.openCORS != nil {
+	// With CORS rules for the whole gateway, every response depends on Origin, and caches must know that.
+	if s.defaultCORS != nil {
 		w.Vary = request.CORSVary
 	}
 	if q.Origin == "" || r.Method == http.MethodOptions { // Preflight answers OPTIONS
 		return
 	}
-	if r.Bucket == "" && s.openCORS == nil { // no rules can apply
+	if r.Bucket == "" && s.defaultCORS == nil { // no rules can apply
 		return
 	}
 	rules, ok, err := s.RulesOf(r, on)
-	if err != nil || !ok { // the operation returns the error
+	if err != nil || !ok { // the operation will meet the same error, and report it
 		return
 	}
 	if m := r.Header.Get("Access-Control-Request-Method"); m != "" {
@@ -97,7 +99,7 @@ func (s *Service) Preflight(w http.ResponseWriter, r *request.Request, on *reque
 		return s3err.BadRequest.With("Invalid Access-Control-Request-Method: " + request.Text(q.Method))
 	}
 	forbidden := s3err.AccessForbidden.WithField("Method", q.Method).WithField("ResourceType", resourceType(r))
-	if r.Bucket == "" && s.openCORS == nil {
+	if r.Bucket == "" && s.defaultCORS == nil {
 		return forbidden.With("CORSResponse: CORS is not enabled for this resource.")
 	}
 	rules, ok, err := s.RulesOf(r, on)

@@ -21,8 +21,9 @@ func asksForFork(h http.Header) bool {
 	return h[forkSourceHeader] != nil || h[forkExpiresHeader] != nil
 }
 
-// fork creates a bucket as a fork. Unlike CreateBucket, it fails if the caller already has the bucket. The response
-// repeats the source, because other stores ignore the header and create an empty bucket.
+// fork creates a bucket as a copy of the bucket in x-amz-fork-source, with which it shares the stored bytes. Unlike
+// CreateBucket, it fails if the caller already has the bucket. The response repeats the header, so that the client can
+// tell a fork from the empty bucket that other stores would create.
 func (s *Service) fork(w http.ResponseWriter, r *request.Request, on *request.Resource,
 	bucket client.CreateBucketOptions) error {
 	named := r.Header.Get(forkSourceHeader)
@@ -41,7 +42,7 @@ func (s *Service) fork(w http.ResponseWriter, r *request.Request, on *request.Re
 		}
 		o.Lifetime = time.Duration(seconds) * time.Second
 	}
-	source, err := s.store.GetBucket(r.Context(), client.S3Bucket(name), "")
+	source, err := s.store.GetBucket(r.Context(), client.S3Bucket(name), anyOwner)
 	if err != nil {
 		return request.SourceError(client.KeyRef{BucketRef: client.S3Bucket(name)}, r, err)
 	}

@@ -256,14 +256,15 @@ func readNoncurrent(r *expiration.Rule, x *s3xml.LifecycleRule) (err error) {
 	return err
 }
 
-// keptNewer checks NewerNoncurrentVersions, which needs a Filter.
+// keptNewer checks n, the element NewerNoncurrentVersions of a rule, and returns how many noncurrent versions the rule
+// keeps; 0 without the element.
 func keptNewer(r *expiration.Rule, n *int) (uint32, error) {
 	switch {
 	case n == nil:
 		return 0, nil
 	case *n < 1 || *n > maxKeptNewer:
 		return 0, s3err.InvalidArgument.With("'NewerNoncurrentVersions' must be a positive integer of at most 100")
-	case r.V1Prefix:
+	case r.V1Prefix: // the older form of a rule, with a Prefix instead of a Filter
 		return 0, s3err.InvalidRequest.With("A Filter must be specified in a rule with 'NewerNoncurrentVersions'.")
 	}
 	return uint32(*n), nil

@@ -17,8 +17,8 @@ import (
 // specify one.
 const defaultPing = 10
 
-// checkListener is the interval at which the permissions of a listening caller are checked again.
-const checkListener = 5 * time.Second
+// reauthorizeEvery is the interval at which the permissions of a listening caller are checked again.
+const reauthorizeEvery = 5 * time.Second
 
 // ListenBucketNotification handles GET ?events, an operation of MinIO. The response does not end.
 // It consists of lines of JSON with the changes of the bucket from now on. The events come from om, so they
@@ -59,14 +59,14 @@ func (s *Service) sendEvents(ctx context.Context, w http.ResponseWriter, r *requ
 	if err := out.Flush(); err != nil {
 		return err
 	}
-	sent := time.Now()
-	permitted := time.Now()
+	lastSent := time.Now()
+	lastAuthorized := time.Now()
 	for {
-		if time.Since(permitted) >= checkListener {
+		if time.Since(lastAuthorized) >= reauthorizeEvery {
 			if err := s.allowAgain(r); err != nil {
 				return err
 			}
-			permitted = time.Now()
+			lastAuthorized = time.Now()
 		}
 		records, next, err := s.store.ListenEvents(ctx, r.BucketRef(), f, position)
 		switch {
@@ -76,7 +76,9 @@ func (s *Service) sendEvents(ctx context.Context, w http.ResponseWriter, r *requ
 			return err
 		}
 		position = next
-		if len(records) == 0 && time.Since(sent) < ping {
+		// ListenEvents has waited for a while. Without events, an empty list is sent once in each ping interval, to
+		// show that the connection works.
+		if len(records) == 0 && time.Since(lastSent) < ping {
 			continue
 		}
 		line := append([]byte(`{"Records":[`), bytes.Join(records, []byte(","))...)
@@ -86,7 +88,7 @@ func (s *Service) sendEvents(ctx context.Context, w http.ResponseWriter, r *requ
 		if err := out.Flush(); err != nil {
 			return err
 		}
-		sent = time.Now()
+		lastSent = time.Now()
 	}
 }
 

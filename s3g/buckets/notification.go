@@ -69,6 +69,7 @@ func notificationRules(doc *s3xml.NotificationConfiguration) (*notification.Conf
 	var errs []error
 	add := func(kind, arn string, r s3xml.NotificationRule) {
 		c.Targets = append(c.Targets, &notification.Rule{Id: r.ID, Kind: kind, Arn: arn, Events: r.Events})
+		// This checks the rule that was just added, also against the earlier ones, and stores its filter.
 		errs = append(errs, checkNotification(c, len(c.Targets)-1, r.Filter.Rules))
 	}
 	for _, t := range doc.Topics {
@@ -83,7 +84,8 @@ func notificationRules(doc *s3xml.NotificationConfiguration) (*notification.Conf
 	return c, cmp.Or(errs...) // the first error
 }
 
-// checkNotification checks rule i, with the given filter, and compares it with those before it.
+// checkNotification checks the rule c.Targets[i], also for conflicts with the rules before it. It completes the rule
+// with the key filter and, if it has no id, with a random one.
 func checkNotification(c *notification.Config, i int, filter []s3xml.FilterRule) error {
 	r := c.Targets[i]
 	if r.Arn == "" || len(r.Events) == 0 {
@@ -165,7 +167,9 @@ func notificationDocument(c *notification.Config) *s3xml.NotificationConfigurati
 func keyFilter(r *notification.Rule) (f s3xml.NotificationFilter) {
 	values := map[string]string{"prefix": r.Prefix, "suffix": r.Suffix}
 	names := r.FilterNames
-	if len(names) == 0 { // stored by 1.0.0, or without a filter
+	// FilterNames has the client's spelling and order. Release 1.0.0 did not store them, so for its rules, the names
+	// that have a value are listed.
+	if len(names) == 0 {
 		names = slices.DeleteFunc([]string{"prefix", "suffix"}, func(name string) bool { return values[name] == "" })
 	}
 	for _, name := range names {

@@ -76,6 +76,7 @@ const (
 	maxLockYears = 100
 )
 
+// checkPeriod checks that a default retention of n units is between 1 and most. unit is "Days" or "Years".
 func checkPeriod(unit string, n, most int) error {
 	switch {
 	case n < 1:

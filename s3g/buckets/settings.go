@@ -86,7 +86,7 @@ func (s *Service) document(r *request.Request, on *request.Resource, kind string
 	switch {
 	case err == nil && len(doc.Principals) > 0: // a policy that names identities of IAM, which may have changed
 		return s.access.IAM.Directory().PresentPolicy(r.Context(), doc.Content, doc.Principals)
-	case !errors.Is(err, ozerr.DocumentNotFound):
+	case !errors.Is(err, ozerr.DocumentNotFound): // success, or another error
 		return doc.Content, err
 	case ifMissing == nil:
 		return nil, nil

@@ -64,6 +64,7 @@ func (s *Service) TagResource(w http.ResponseWriter, r *request.Request, on *req
 	if err := request.ReadXML(r, &doc); err != nil {
 		return err
 	}
+	// The new tags are checked on their own, because merging would hide a key that occurs twice.
 	if _, err := request.TagMap(doc.Tags); err != nil {
 		return err
 	}

@@ -57,6 +57,7 @@ func Open(origins []string) Rules {
 // Marshal returns the XML document of the rules.
 func (rs Rules) Marshal() []byte { return s3xml.Marshal(&s3xml.CORSConfiguration{Rules: rs}) }
 
+// check returns AWS's error for an invalid CORS rule.
 func check(r *s3xml.CORSRule) error {
 	incomplete := len(r.AllowedMethods) == 0 || len(r.AllowedOrigins) == 0
 	if incomplete || len([]rune(r.ID)) > maxID {
