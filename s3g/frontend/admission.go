@@ -33,9 +33,10 @@ type Admission struct {
 func NewAdmission(cfg Config) *Admission {
 	return &Admission{
 		memory: fairqueue.New(cfg.Memory.Requests()),
-		// Charging each request this much limits the number of requests too.
+		// Every request is charged at least this much, so no more than maxRequests fit into the memory.
 		least: max(cfg.Memory.Requests()/maxRequests, 32<<10),
-		// A quarter lets one user have two reports at a time, and leaves enough for another user.
+		// The memory of a report, which is a large response such as a listing with metadata. A quarter of the whole
+		// lets one user have two reports at a time, and leaves enough for another user.
 		report:  max(min(cfg.Memory.Requests()/4, 16<<20), ListingMemory),
 		running: map[string]int{},
 		// One user must leave a quarter of the connections to the others.
@@ -64,13 +65,15 @@ type Demand struct {
 // error is SlowDown, see fairqueue.Queue.Admit, or that of ctx.
 func (a *Admission) Admit(ctx context.Context, w *Writer, d Demand) (err error) {
 	w.ReleaseMemory()
+	// The queue tells requests apart by their user, and by how much memory they hold for how long. A request that still
+	// receives its body depends on the speed of the client.
 	class := fairqueue.Class{
 		User:      client.QueueUser(ctx),
 		Small:     d.Bytes <= client.SmallBody && !d.Receiving,
 		Slow:      d.Receiving,
 		Streaming: d.Streaming,
 	}
-	w.memory, err = a.memory.Admit(ctx, class, a.least+d.Bytes)
+	w.memory, err = a.memory.Admit(ctx, class, a.least+d.Bytes) // least is what any request costs
 	if errors.Is(err, fairqueue.ErrBusy) {
 		return s3err.SlowDown.Wrap(err)
 	}

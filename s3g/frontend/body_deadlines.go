@@ -51,7 +51,7 @@ func (a *Admission) NewBody(w http.ResponseWriter, r *http.Request) *Body {
 	}
 	b := &Body{ReadCloser: r.Body, request: r, control: http.NewResponseController(w), admission: a}
 	if b.control.EnableFullDuplex() == nil {
-		b.linger = a.linger
+		b.linger = a.linger // net/http now leaves the rest of the body to Finish
 	}
 	return b
 }
@@ -127,13 +127,15 @@ func (b *Body) extend(now time.Time) {
 
 // Read reads from the client. It returns RequestTimeout if the client is too slow.
 func (b *Body) Read(p []byte) (int, error) {
+	// check ends a slow upload whose caller has lost the permission for it.
 	if b.check != nil && time.Since(b.checked) >= bodyCheckInterval {
 		if err := b.check(); err != nil {
 			return 0, err
 		}
 		b.checked = time.Now()
 	}
-	// The request holds no memory until its first bytes have arrived, so that silent clients cannot use it up.
+	// Silent clients must not use up the memory. So the request gives its memory back before the first read (release),
+	// and waits for it again once FreeBytes or the whole body have arrived (reserve). Each happens only once.
 	if b.release != nil {
 		b.release()
 		b.release = nil
@@ -144,7 +146,8 @@ func (b *Body) Read(p []byte) (int, error) {
 	if needsMemory && b.reserve != nil {
 		reserve := b.reserve
 		b.reserve = nil
-		if err := reserve(!b.ended); err != nil {
+		stillReceiving := !b.ended
+		if err := reserve(stillReceiving); err != nil {
 			return 0, err
 		}
 	}

@@ -53,7 +53,8 @@ func newCertificate(certFile, keyFile string, log zerolog.Logger) (*certificate,
 // no host, or one that no certificate is valid for.
 type certificates []*certificate
 
-// newCertificates loads the files, whose names are separated by commas.
+// newCertificates loads the files, whose names are separated by commas. Config.Validate has checked that there is a key
+// file for each certificate file.
 func newCertificates(certFiles, keyFiles string, log zerolog.Logger) (certificates, error) {
 	keys := strings.Split(keyFiles, ",")
 	var all certificates
@@ -139,10 +140,10 @@ func (c *certificate) checkExpiry() {
 		warning = "the TLS certificate is about to expire: replace the file"
 	}
 	c.mu.Lock()
-	known := c.warned == warning
+	alreadyLogged := c.warned == warning
 	c.warned = warning
 	c.mu.Unlock()
-	if !known && warning != "" {
+	if !alreadyLogged && warning != "" {
 		c.log.Error().Time("expires", end).Str("file", c.certFile).Msg(warning)
 	}
 }

@@ -34,6 +34,8 @@ type listener struct {
 	buffers      sync.Pool // of *bytes.Buffer, for conn.held
 }
 
+// Accept returns the next connection, wrapped so that a slow client can neither block writes for long nor fill the
+// kernel's memory with unsent bytes.
 func (l *listener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err != nil {
@@ -102,14 +104,13 @@ func withConn(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 
-// startRequest calls next. From then on, everything written to the connection belongs to the
-// response of next and is passed on unchanged. A connection whose request has an ambiguous length
-// ends with the response (RFC 9112, section 6.1).
+// startRequest returns a handler that tells the connection that the head of a request has ended, and then calls next.
 func startRequest(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var head *framing
 		switch c := r.Context().Value(connKey{}).(type) {
 		case *conn:
+			// From now on, writes come from the handler, and must not be replaced like the errors of net/http.
 			c.unhandled.Store(false)
 			head = &c.framing
 		case *tlsConn:
@@ -117,6 +118,8 @@ func startRequest(next http.Handler) http.Handler {
 		}
 		if head != nil {
 			head.endHead()
+			// With both Content-Length and Transfer-Encoding, for example, a proxy may see the next request begin
+			// elsewhere than net/http does. So the connection ends with this response (RFC 9112, section 6.1).
 			if head.ambiguous(r) {
 				w.Header()["Connection"] = []string{"close"}
 			}
@@ -133,12 +136,15 @@ func (c *conn) Read(p []byte) (int, error) {
 	return c.socket.Read(p)
 }
 
-// Write writes p, or the S3 form of a response by net/http itself.
+// Write writes p, with two special cases. It replaces the error responses of net/http itself with those of S3. And
+// while c.joining is set, it holds p back, to send it together with the next write.
 func (c *conn) Write(p []byte) (int, error) {
-	if c.unhandled.Load() {
+	if c.unhandled.Load() { // no handler runs, so p comes from net/http
 		if early := earlyResponse(p, &c.framing); early != nil {
 			_, err := c.write(early)
-			c.linger.conn(c.socket) // net/http closes the connection next
+			// net/http closes the connection next. What the client still sends is read first, so that it gets the
+			// response and not a reset.
+			c.linger.conn(c.socket)
 			return len(p), err
 		}
 	}
@@ -163,9 +169,8 @@ func (c *conn) Write(p []byte) (int, error) {
 	return max(n-heldBytes, 0), err // the first call has already reported the held bytes as written
 }
 
-// write works in rounds of half the stall time. The first round may end without progress: the
-// kernel wakes a writer only when a large part of its buffer is free, which takes longer with a
-// slow reader. What the reader has received by then counts for the second round.
+// write writes all of p, unless the client receives less than minRate. It judges the rate in rounds of half the stall
+// time.
 func (c *conn) write(p []byte) (int, error) {
 	round := c.stall / 2
 	done := 0
@@ -179,6 +184,8 @@ func (c *conn) write(p []byte) (int, error) {
 			return done, err
 		}
 		slow := n == 0 || n < int(round.Seconds()*minRate)
+		// The first round may end without progress even if the client reads: the kernel wakes a writer only when a
+		// large part of its buffer is free. What the client has received by then counts for the second round.
 		if slow && !first {
 			return done, err
 		}

@@ -45,24 +45,24 @@ func limitTrailers(next http.Handler) http.Handler {
 // and before any handler runs. conn.Write replaces these responses with S3 XML. With TLS they
 // stay as they are.
 
-// earlyResponse returns the replacement for p, which net/http wrote before a handler ran, or nil
-// if p is not an error.
+// earlyResponse converts p, the plain response of net/http to a request that it cannot parse, into a response with an
+// S3 error document. It returns nil if p is not an error. head is what has been seen of the request's headers.
 func earlyResponse(p []byte, head *framing) []byte {
 	line, _, _ := bytes.Cut(p, []byte("\r\n")) // such as "HTTP/1.1 400 Bad Request"
 	_, status, _ := bytes.Cut(line, []byte(" "))
 	code, _, _ := bytes.Cut(status, []byte(" "))
-	n, err := strconv.Atoi(string(code))
-	if err != nil || n < 400 {
+	statusCode, err := strconv.Atoi(string(code))
+	if err != nil || statusCode < 400 {
 		return nil
 	}
 	if head.hasTooManyLines() { // net/http has only seen a read that failed
-		n = http.StatusRequestHeaderFieldsTooLarge
+		statusCode = http.StatusRequestHeaderFieldsTooLarge
 	}
 	id := NewRequestID()
-	doc := s3xml.Error(earlyError(n), "", id, id)
+	doc := s3xml.Error(earlyError(statusCode), "", id, id)
 	return fmt.Appendf(nil, "HTTP/1.1 %d %s\r\nServer: Ozone\r\nX-Amz-Request-Id: "+
 		"%s\r\nX-Amz-Id-2: %s\r\nContent-Type: application/xml\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s",
-		n, http.StatusText(n), id, id, len(doc), doc)
+		statusCode, http.StatusText(statusCode), id, id, len(doc), doc)
 }
 
 // earlyError returns the S3 error for a status that net/http sends.

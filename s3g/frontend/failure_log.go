@@ -25,7 +25,7 @@ type FailureLog struct {
 
 // Allow reports whether another line may be logged now.
 func (f *FailureLog) Allow(now time.Time, log zerolog.Logger) bool {
-	f.Report(now, log)
+	f.Report(now, log) // resets the counts if their period is over
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.lines == maxLogLines {

@@ -44,7 +44,9 @@ func (f *framing) readFewLines(from io.Reader, p []byte) (int, error) {
 	}
 	f.withheld = nil // frees the bytes
 	n, err := from.Read(p)
-	if err != nil || len(p) > readAheadBytes { // a longer read is for a body, whose lines do not matter
+	// net/http reads headers into a buffer of at most readAheadBytes. A larger p is for a body, whose lines do not
+	// matter.
+	if err != nil || len(p) > readAheadBytes {
 		return n, err
 	}
 	passed := len(firstLines(p[:n]))

@@ -27,6 +27,7 @@ func writeHeaderAsAWS(w http.ResponseWriter, status int) {
 	}
 }
 
+// awsSpelling converts Go's canonical name of a header to the upper and lower case in which AWS sends it.
 func awsSpelling(name string) string {
 	switch {
 	case name == "Etag":

@@ -18,10 +18,12 @@ const maxHTTP2Frame = 16 << 10
 
 func (c *Config) http2Window() memory.Budget { return min(c.Memory/128, maxHTTP2Window) }
 
-// http2 returns the limits of one connection. A stream counts like a connection of HTTP/1, and all streams together
-// get as much memory as the window.
+// http2 returns the limits of one HTTP/2 connection.
 func (c *Config) http2() *http.HTTP2Config {
+	// The window is how many bytes a client may send before the handlers read them.
 	window := c.http2Window()
+	// A stream needs about the memory of an HTTP/1 connection. There may be as many streams as such connections would
+	// fit into the size of the window.
 	return &http.HTTP2Config{
 		WriteByteTimeout:              c.StallTimeout,
 		MaxReadFrameSize:              maxHTTP2Frame,

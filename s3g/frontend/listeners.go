@@ -36,16 +36,18 @@ type Server struct {
 	listeners           sync.WaitGroup
 }
 
-// Open starts the listeners, which pass requests to h. a is the Admission that h uses. The server calls shed for
-// each connection that it closes because there are too many.
+// Open starts the listeners, which pass requests to h. a is the Admission that h uses. The server calls shed for each
+// connection that it closes because there are too many. isNew is true for a connection that has just arrived, and false
+// for an idle one.
 func Open(cfg Config, a *Admission, h http.Handler, shed func(isNew bool), log zerolog.Logger) (*Server, error) {
 	s := &Server{cfg: cfg, log: log, linger: a.linger}
 	s.connections = daemon.NewConnections(connectionLimit(cfg, log), func(c net.Conn, isNew bool) {
 		shed(isNew)
 		if isNew {
-			refuse(c)
+			refuse(c) // sends SlowDown
 		}
 	})
+	// HTTP/2 connections also count against a limit of their own.
 	s.http2 = daemon.NewConnections(cfg.http2Connections(), func(_ net.Conn, isNew bool) { shed(isNew) })
 	h = startRequest(limitTrailers(h))
 	s.plain = s.httpServer(h)
@@ -117,7 +119,8 @@ func (d debugWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// listenAll opens the configured listeners: S3, S3 over TLS, and the console, which uses TLS if S3 has nothing else.
+// listenAll opens the configured listeners: S3, S3 over TLS, and the console. The console uses TLS if S3 is served only
+// over TLS.
 func (s *Server) listenAll() (err error) {
 	const ofS3, ofConsole = false, true
 	if s.httpAddr, err = s.listen(s.plain, s.cfg.HTTPAddress, ofS3); err != nil {

@@ -12,15 +12,15 @@ import (
 type framing struct {
 	withheld []byte // see readFewLines; needs no lock, because reads do not overlap
 
-	mu       sync.Mutex // net/http reads ahead while a handler runs
-	line     [len(transferEncoding)]byte
-	n        int  // bytes of line
-	lines    int  // of the head, see read
-	handled  bool // the handler has the request
-	started  bool // the request line has ended
-	complete bool // the head has ended
-	length   bool // there is a Content-Length
-	encoding bool // there is a Transfer-Encoding
+	mu          sync.Mutex // net/http reads ahead while a handler runs
+	line        [len(transferEncoding)]byte
+	n           int  // bytes of line
+	lines       int  // of the head, see read
+	handled     bool // the handler has the request
+	started     bool // the request line has ended
+	complete    bool // the head has ended
+	hasLength   bool // there is a Content-Length
+	hasEncoding bool // there is a Transfer-Encoding
 }
 
 const (
@@ -28,23 +28,25 @@ const (
 	transferEncoding = "transfer-encoding:"
 )
 
+// reset forgets the head of the previous request, so that the next one on the connection can be scanned.
 func (f *framing) reset() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.n = 0
 	f.started = false
 	f.complete = false
-	f.length = false
-	f.encoding = false
+	f.hasLength = false
+	f.hasEncoding = false
 	f.lines = 0
 	f.handled = false
 }
 
-// scan reads the next bytes of a head, and ignores what follows the head.
+// scan takes the next bytes of a request, and passes each line of its head (the request line and the headers) to
+// endLine. It ignores the body.
 func (f *framing) scan(p []byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.handled {
+	if f.handled { // the handler has the request, so the head is over
 		return
 	}
 	for !f.complete && len(p) > 0 {
@@ -60,7 +62,8 @@ func (f *framing) scan(p []byte) {
 	}
 }
 
-// endLine is called at the end of each line of a head, with the first bytes of that line.
+// endLine counts a line of a request's head, and notes whether it is Transfer-Encoding or Content-Length. line has been
+// cut to the length of "transfer-encoding:", so only the shorter name needs a comparison of the prefix.
 func (f *framing) endLine(line []byte) {
 	switch {
 	case len(line) == 0 || line[0] == '\r':
@@ -68,9 +71,9 @@ func (f *framing) endLine(line []byte) {
 		f.complete = f.started
 		return
 	case bytes.EqualFold(line, []byte(transferEncoding)):
-		f.encoding = true
+		f.hasEncoding = true
 	case len(line) >= len(contentLength) && bytes.EqualFold(line[:len(contentLength)], []byte(contentLength)):
-		f.length = true
+		f.hasLength = true
 	}
 	f.started = true
 	f.lines++
@@ -84,8 +87,8 @@ func (f *framing) ambiguous(r *http.Request) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(r.TransferEncoding) > 0 {
-		sawWholeHead := f.encoding && f.complete
-		return f.length || !sawWholeHead
+		sawWholeHead := f.hasEncoding && f.complete
+		return f.hasLength || !sawWholeHead
 	}
-	return f.encoding || !r.ProtoAtLeast(1, 1)
+	return f.hasEncoding || !r.ProtoAtLeast(1, 1)
 }

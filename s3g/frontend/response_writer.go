@@ -53,7 +53,7 @@ func (a *Admission) NewWriter(w http.ResponseWriter, r *http.Request, id string)
 	h["X-Amz-Request-Id"] = ids
 	h["X-Amz-Id-2"] = ids
 	out := &Writer{ResponseWriter: w, head: r.Method == http.MethodHead}
-	out.conn, _ = r.Context().Value(connKey{}).(*conn)
+	out.conn, _ = r.Context().Value(connKey{}).(*conn) // nil with TLS
 	if r.ProtoMajor == 2 {
 		out.stream = &stream{control: http.NewResponseController(w), stall: a.stall}
 	}
@@ -104,13 +104,15 @@ func (w *Writer) WriteHeader(status int) {
 			w.Header()["Vary"] = w.Vary
 		}
 		if w.Isolate {
-			isolate(w.Header())
+			isolate(w.Header()) // makes browsers open the response in a sandbox, depending on its type
 		}
 		if status == http.StatusNotModified {
 			delete(w.Header(), "Content-Type") // the handler has set it only for isolate
 		}
 		w.size = w.bodySize()
-		w.memory.Shrink(w.size + w.kept) // the client may be slow to receive the response
+		// The client may be slow to receive the response. Meanwhile the request keeps only the memory of the body, and
+		// what the handler has asked to keep.
+		w.memory.Shrink(w.size + w.kept)
 	}
 	if w.stream != nil { // HTTP/2 has only lower case
 		w.ResponseWriter.WriteHeader(status)
@@ -136,7 +138,7 @@ func (w *Writer) Write(p []byte) (n int, err error) {
 	isWholeBody := w.Bytes == 0 && int64(len(p)) == w.size
 	goesWithHeaders := isWholeBody && len(p) <= maxJoined // which saves a system call
 	switch {
-	case w.stream != nil:
+	case w.stream != nil: // HTTP/2
 		n, err = w.stream.write(w.ResponseWriter, p)
 	case w.conn != nil && goesWithHeaders:
 		w.conn.join(func() { n, err = w.ResponseWriter.Write(p) })
@@ -148,13 +150,14 @@ func (w *Writer) Write(p []byte) (n int, err error) {
 	return n, err
 }
 
-// write writes p in pieces that a client with minRate receives within the stall time.
+// write writes p to an HTTP/2 stream, and fails if the client is slower than minRate. It writes in pieces, each under a
+// deadline, so that the size of p does not matter.
 func (s *stream) write(to http.ResponseWriter, p []byte) (done int, err error) {
 	for {
 		// Each piece gets at least half of the stall time, and is sized for that.
 		if now := time.Now(); s.deadline.Sub(now) < s.stall/2 {
 			s.deadline = now.Add(s.stall)
-			_ = s.control.SetWriteDeadline(s.deadline) // every stream has one
+			_ = s.control.SetWriteDeadline(s.deadline) // HTTP/2 streams always support deadlines
 		}
 		end := min(len(p), done+s.piece())
 		n, err := to.Write(p[done:end])

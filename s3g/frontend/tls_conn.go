@@ -49,9 +49,10 @@ func (c *tlsConn) Write(p []byte) (int, error) { return c.batch.WriteRecords(c.C
 // cannot return an error, so it ends that goroutine with http.ErrAbortHandler if there is no HTTP/1 to serve.
 func (c *tlsConn) ConnectionState() tls.ConnectionState {
 	if limit := c.server.ReadHeaderTimeout; limit > 0 {
-		_ = c.SetDeadline(time.Now().Add(limit)) // the handshake fails after an error
+		_ = c.SetDeadline(time.Now().Add(limit)) // if this fails, so does the handshake
 	}
 	if err := c.Handshake(); err != nil {
+		// e.Conn is set if the client's first bytes were not TLS at all.
 		if e, ok := errors.AsType[tls.RecordHeaderError](err); ok && e.Conn != nil {
 			_, _ = io.WriteString(e.Conn,
 				"HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n")

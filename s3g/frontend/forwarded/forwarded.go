@@ -26,7 +26,8 @@ type Proxies struct {
 	family    string
 }
 
-// Parse reads a list of IP addresses and CIDR ranges, and which headers they write.
+// Parse returns the trusted proxies. list has their IP addresses and CIDR ranges, and family names the headers that
+// they write: XForwarded or Forwarded.
 func Parse(list []string, family string) (Proxies, error) {
 	p := Proxies{family: family}
 	if family != XForwarded && family != Forwarded {
@@ -96,8 +97,8 @@ func (p Proxies) Client(r *http.Request) Client {
 // Forwarded, the protocol and the host. Missing values are "".
 type hop struct{ from, proto, host string }
 
-// read returns the hops of the request, the nearest one last. It also returns the protocol and the
-// host if they have their own headers.
+// read returns the hops that the headers of proxies list, the nearest one last. proto and host come from
+// X-Forwarded-Proto and X-Forwarded-Host. With the header Forwarded they are "", because each hop has its own.
 func (p Proxies) read(h http.Header) (hops []hop, proto, host string) {
 	if p.family == XForwarded {
 		proto = last(h["X-Forwarded-Proto"])
