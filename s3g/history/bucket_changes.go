@@ -15,8 +15,8 @@ type bucketChanges struct {
 	Replaced bool     // an earlier bucket with this name was deleted, and the undo does not bring back its objects
 }
 
-// findBucketChanges returns the changes of the bucket for the first page of an undo. An attacker may have created the
-// bucket that is to get the objects of a deleted one, so other settings there need the parameter keep-settings.
+// findBucketChanges returns what has happened to the bucket itself since the point in time of an undo: which settings
+// have changed, and whether the bucket was replaced. Only the first page of an undo reports that.
 func (s *Service) findBucketChanges(r *request.Request, o client.UndoOptions) (found bucketChanges, err error) {
 	if len(o.After) > 0 { // not the first page
 		return found, nil
@@ -24,6 +24,8 @@ func (s *Service) findBucketChanges(r *request.Request, o client.UndoOptions) (f
 	if found.Settings, err = s.Store.ChangedSettings(r.Context(), r.BucketRef(), o); err != nil {
 		return found, err
 	}
+	// The objects of a deleted bucket go into the present bucket with its name, which an attacker may have created. So
+	// the caller must confirm different settings with the parameter keep-settings.
 	fromDeletedBucket := o.DeletedID != 0
 	needsConfirmation := fromDeletedBucket && len(found.Settings) > 0
 	previewOrConfirmed := r.Query.Has("dry-run") || r.Query.Has("keep-settings")
@@ -36,6 +38,7 @@ func (s *Service) findBucketChanges(r *request.Request, o client.UndoOptions) (f
 	}
 	// If a bucket with this name was deleted since that time, the objects that the caller wants may be in that one.
 	deleted, err := s.Store.ListDeletedBuckets(r.Context(), r.BucketRef(), s.Access.OwnBuckets(r))
+	// The list begins with the bucket that was deleted last.
 	found.Replaced = len(deleted) > 0 && !deleted[0].History.Deleted.Before(o.At.Time)
 	return found, err
 }

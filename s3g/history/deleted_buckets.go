@@ -57,7 +57,8 @@ func (s *Service) mayRestore(r *request.Request, on *request.Resource, b client.
 	return s.Access.Decide(r, on, create) == nil && s.allowUndelete(r, on, b) == nil
 }
 
-// findDeleted returns the deleted bucket with the name that r addresses, and with an id.
+// findDeleted returns the deleted bucket that has the name in r and the decimal id. Several deleted buckets can have
+// the same name.
 func (s *Service) findDeleted(r *request.Request, id string) (client.Bucket, error) {
 	all, err := s.Store.ListDeletedBuckets(r.Context(), r.BucketRef(), s.Access.OwnBuckets(r))
 	i := slices.IndexFunc(all, func(b client.Bucket) bool { return strconv.FormatUint(b.ID, 10) == id })
@@ -70,8 +71,8 @@ func (s *Service) findDeleted(r *request.Request, id string) (client.Bucket, err
 	return client.Bucket{}, s3err.NoSuchBucket.WithField("BucketName", r.Bucket)
 }
 
-// UndeleteBucket handles POST ?ozone-undelete=ID. The bucket comes back empty and under its name, because policies
-// depend on that. The response contains the point in time to which UndoChanges then brings back its objects.
+// UndeleteBucket handles POST ?ozone-undelete=ID. The bucket comes back empty. The response has the point in time
+// "Full", which the caller passes to UndoChanges to bring the objects back.
 func (s *Service) UndeleteBucket(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	deleted, err := s.findDeleted(r, r.Query.Get("ozone-undelete"))
 	if err != nil {
@@ -80,7 +81,8 @@ func (s *Service) UndeleteBucket(w http.ResponseWriter, r *request.Request, on *
 	if err := s.allowUndelete(r, on, deleted); err != nil {
 		return err
 	}
-	b, err := s.Store.UndeleteBucket(r.Context(), deleted.ID, "")
+	const sameName = "" // policies depend on the name
+	b, err := s.Store.UndeleteBucket(r.Context(), deleted.ID, sameName)
 	if err != nil {
 		return err
 	}
@@ -135,6 +137,7 @@ func (s *Service) hasSetting(b client.Bucket, setting bucketsetting.Setting) boo
 	case bucketsetting.Rules:
 		return b.Documents[client.DocumentReplication] != 0
 	}
+	// The other known settings are documents, stored under their names. One that is no document is unknown here.
 	_, present := b.Documents[setting.Name]
 	return present || !setting.Document
 }

@@ -35,7 +35,8 @@ func (s *Service) Locate(r *request.Request) (err error) {
 		return nil // Store refuses writes to the past
 	case r.Target.Level == request.Object && r.Op != "ListParts":
 		r.Folder, err = snapshotpath.Of(r.Context(), s.Store, r.BucketRef(), r.Key)
-		if r.Key == r.Folder.Prefix { // no object has the empty key
+		// A path such as .snapshot/monday/ names no object in the snapshot, so it stays an ordinary key.
+		if r.Key == r.Folder.Prefix {
 			r.Folder = snapshotpath.Folder{}
 		}
 		r.Key = r.Key[len(r.Folder.Prefix):] // .snapshot/monday/a.txt becomes a.txt
@@ -49,14 +50,16 @@ func (s *Service) Locate(r *request.Request) (err error) {
 // time, or as an ordinary listing. It sets r.Folder for the authorization, and passes the lister on in the context.
 func (s *Service) locateListing(r *request.Request) error {
 	prefix := r.Query.Get("prefix")
-	index, err := snapshotpath.IsIndex(r.Context(), s.Store, r.BucketRef(), client.ListOptions{
+	// The index is the listing of .snapshot/ itself. Clients send start-after in version 2 of a listing, and marker in
+	// version 1, so the concatenation is whichever is present.
+	isIndex, err := snapshotpath.IsIndex(r.Context(), s.Store, r.BucketRef(), client.ListOptions{
 		Prefix: prefix, Delimiter: r.Query.Get("delimiter"), After: r.Query.Get("start-after") + r.Query.Get("marker"),
 	})
 	if err != nil {
 		return err
 	}
 	var list lister = snapshotpath.Index
-	if index { // it needs the permissions for the past of the whole bucket
+	if isIndex { // it needs the permissions for the past of the whole bucket
 		r.Folder = snapshotpath.Folder{Prefix: prefix, At: client.PointInTime{Time: r.Start}}
 		if r.Query.Get("delimiter") == "" { // it shows the keys of snapshots of any age
 			r.Folder.At = client.PointInTime{Index: 1} // the earliest that there can be

@@ -41,6 +41,7 @@ func listed(s client.Snapshot) listedSnapshot {
 // GetBucketHistory handles GET ?ozone-history: the undo window, the times that can be read, and the snapshots.
 // With ozone-history=sizes, it says what each snapshot alone keeps.
 func (s *Service) GetBucketHistory(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
+	// A reference with a point in time, even the present one, asks for the permission to list the past.
 	past := client.KeyRef{BucketRef: r.BucketRef(), At: client.PointInTime{Time: r.Start}}
 	if err := s.Access.Allow(r, on, "s3:ListBucket", past); err != nil {
 		return err
@@ -75,7 +76,7 @@ func (s *Service) GetBucketHistory(w http.ResponseWriter, r *request.Request, on
 }
 
 // SetBucketHistory handles PUT ?ozone-history, which sets the undo window and the schedule of snapshots. In secure
-// mode it cannot shorten either, because the key may be stolen.
+// mode, ProtectHistory makes om refuse to shorten either: a stolen access key must not be enough to erase the past.
 func (s *Service) SetBucketHistory(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	to := settings{WindowSeconds: -1} // a document without a window selects the default of the cluster
 	if err := request.ReadJSON(r, &to); err != nil {
@@ -111,18 +112,18 @@ func (s *Service) CreateSnapshot(w http.ResponseWriter, r *request.Request, _ *r
 }
 
 // DeleteSnapshot handles DELETE ?ozone-snapshot=NAME. In secure mode the snapshot stays for the undo window, because
-// the key may be stolen. The response is then 202, and says until when.
+// the caller's access key may be stolen. The response is then 202, and says until when.
 func (s *Service) DeleteSnapshot(w http.ResponseWriter, r *request.Request, _ *request.Resource) error {
 	name := r.Query.Get("ozone-snapshot")
 	if name == "" {
 		return errNoName
 	}
 	if s.Access.Secure {
-		left, err := s.Store.ExpireSnapshot(r.Context(), r.BucketRef(), name)
+		snapshot, err := s.Store.ExpireSnapshot(r.Context(), r.BucketRef(), name)
 		if err != nil {
 			return err
 		}
-		w.Header().Set("Expires", left.Expires.UTC().Format(http.TimeFormat))
+		w.Header().Set("Expires", snapshot.Expires.UTC().Format(http.TimeFormat))
 		w.WriteHeader(http.StatusAccepted)
 		return nil
 	}

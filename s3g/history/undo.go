@@ -82,7 +82,8 @@ type change struct {
 }
 
 // UndoChanges handles POST ?ozone-undo=POINT_IN_TIME: one page of an undo, or with dry-run, of its preview. The caller
-// needs authz.Undo, and may list the past of the prefix. Each object needs the permissions of a copy from there.
+// needs authz.Undo, and the permission to list the prefix at that time. Each object also needs the permissions of a
+// copy from the past. An object that fails gets an error in its entry, and the others are restored.
 func (s *Service) UndoChanges(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	o, selected, err := s.readUndo(r, on)
 	if err != nil {
@@ -93,7 +94,8 @@ func (s *Service) UndoChanges(w http.ResponseWriter, r *request.Request, on *req
 		return err
 	}
 	plan.Steps = slices.DeleteFunc(plan.Steps, func(s client.UndoStep) bool {
-		return !selected.has(s.Version.Key) || s.Resends // replication is the administrator's concern
+		// A step with Resends only repeats a deletion at the targets of replication, which is for administrators.
+		return !selected.has(s.Version.Key) || s.Resends
 	})
 	page := undoPage{
 		Changes: make([]change, len(plan.Steps)), Next: base64.RawURLEncoding.EncodeToString(plan.Next),
@@ -123,6 +125,7 @@ func (s *Service) UndoChanges(w http.ResponseWriter, r *request.Request, on *req
 			results = append(results, c)
 		}
 	}
+	// In a preview, allowed is empty.
 	done, err := s.Store.Restore(r.Context(), r.BucketRef(), allowed, r.ExpectedOwner(on))
 	if err != nil {
 		return err
@@ -132,13 +135,15 @@ func (s *Service) UndoChanges(w http.ResponseWriter, r *request.Request, on *req
 			results[i].Error = request.Translate(r, err).Code
 		}
 	}
+	// With these three values, the client can undo this undo.
 	page.Before = done.Before.String()
 	page.After = done.After.String()
 	page.By = done.By
 	return request.WriteJSON(w, page)
 }
 
-// readUndo reads the parameters and the document of UndoChanges, and decides whether the caller may see that past.
+// readUndo reads the parameters and the document of UndoChanges, and decides whether the caller may see that past. sel
+// is the optional document, which limits the undo to some keys.
 func (s *Service) readUndo(r *request.Request, on *request.Resource) (o client.UndoOptions, sel selection, err error) {
 	q := r.Query
 	o = client.UndoOptions{
@@ -187,10 +192,11 @@ func (s *Service) allowStep(r *request.Request, on *request.Resource, at client.
 	}
 	o := step.Version
 	o.Bucket = b
+	// Policies are evaluated for the PUT that would write this version.
 	put := putOf(r, &o, step.Replaces)
 	if o.DeleteMarker || step.Deletes { // such a step is authorized as a DELETE
 		ref := put.KeyRef()
-		if step.Deletes && step.Noncurrent {
+		if step.Deletes && step.Noncurrent { // only one version is deleted, and not the key
 			ref.VersionID = cmp.Or(o.VersionID, "null")
 		}
 		return s.Access.Allow(put, on, "s3:DeleteObject", ref)
