@@ -30,6 +30,7 @@ func (s *Service) PutObjectACL(w http.ResponseWriter, r *request.Request, on *re
 			return err
 		}
 		acl.Owner = access.ObjectOwner(&o)
+		// SeenRef names exactly the version that was authorized, and not one that has replaced it since.
 		if _, err := s.Store.SetObjectACL(r.Context(), r.SeenRef(on), *acl, r.ExpectedOwner(on)); err != nil {
 			return s.Access.ChangeError(r, on, err)
 		}

@@ -19,7 +19,7 @@ func (s *Service) ListObjectAnnotations(w http.ResponseWriter, r *request.Reques
 	}
 	return request.WriteXML(w, &s3xml.ListObjectAnnotationsOutput{
 		Bucket:           r.Bucket,
-		Key:              r.Folder.Prefix + r.Key,
+		Key:              r.Folder.Prefix + r.Key, // as the client has named it, also below .snapshot/
 		AnnotationPrefix: request.Text(r.Query.Get("annotation-prefix")),
 	})
 }

@@ -57,6 +57,7 @@ func (s *Service) extendObject(h http.Header, r *request.Request, on *request.Re
 		return *o, err
 	}
 	// om checks the offset at the commit. Checking it here too saves receiving a large body in vain.
+	// A request with If-Match is left to om, because its error may be the failed condition instead.
 	if uint64(o.Size) != *options.WriteOffset && options.Condition.IfMatch == nil {
 		return *o, s3err.InvalidWriteOffset
 	}
@@ -64,6 +65,7 @@ func (s *Service) extendObject(h http.Header, r *request.Request, on *request.Re
 	if err != nil {
 		return *o, err
 	}
+	// Whatever checksum the client sends, om needs a CRC of the new bytes to extend the CRC of the object.
 	body, err := r.OpenBody(payload.Options{
 		MaxSize:   min(request.MaxPart, request.MaxObject-o.Size),
 		Algorithm: crcOf(o),
@@ -78,7 +80,9 @@ func (s *Service) extendObject(h http.Header, r *request.Request, on *request.Re
 	options.Encryption = encrypter.Encryption()
 	options.Size = body.Size()
 	options.ExpectedOwner = r.ExpectedOwner(on)
-	if o.Replication != client.One { // the new bytes are as safe as the old ones, and as the bucket requires
+	// The new bytes get the redundancy of the old ones. Only a single copy is not inherited, because the bucket may
+	// require more.
+	if o.Replication != client.One {
 		options.Storage.Replication = o.Replication
 	}
 	options.Finish = func(int64) (_ client.Digests, err error) {
@@ -93,7 +97,7 @@ func (s *Service) extendObject(h http.Header, r *request.Request, on *request.Re
 	}
 	r.Record.Transferred(extended.Size)
 	h["Etag"] = []string{request.Quote(extended.ETag)}
-	putChecksums(h, digests.Checksums[:1]) // a second one is the CRC that was computed only for om
+	setChecksumHeaders(h, digests.Checksums[:1]) // a second one is the CRC that was computed only for om
 	delete(h, "X-Amz-Checksum-Type")
 	request.SetEncryptionHeaders(h, options.Encryption)
 	s.Buckets.SetExpiration(h, r, &extended)
@@ -105,8 +109,8 @@ func (s *Service) allowAppend(r *request.Request, on *request.Resource, o *clien
 	return s.Access.AllowProperties(r, on, o.Meta.Tags, &client.Protection{ACL: o.ACL})
 }
 
-// allowAppendNow repeats allowAppend with the present state of the object, after the body has been received. That may
-// take long, and the owner may have created or published the object meanwhile.
+// allowAppendNow decides once more whether the caller may append, with the object as it is after the body has been
+// received. Receiving may take long, and the owner may have created or published the object meanwhile.
 func (s *Service) allowAppendNow(r *request.Request, on *request.Resource) error {
 	if !s.Access.Secure {
 		return nil
@@ -137,14 +141,14 @@ func (s *Service) appendEncrypter(r *request.Request, o *client.Object) (*encryp
 		}
 		return nil, nil
 	}
-	customer := e.Kind == sse.KindCustomer
+	needsCustomerKey := e.Kind == sse.KindCustomer
 	sendsCustomerKey := spec.Customer != nil
 	otherAlgorithm := spec.Algorithm != "" && spec.Algorithm != e.Algorithm
 	otherKeyID := spec.KeyID != "" && spec.KeyID != e.KeyID
 	switch {
-	case customer != sendsCustomerKey, otherAlgorithm, otherKeyID:
+	case needsCustomerKey != sendsCustomerKey, otherAlgorithm, otherKeyID:
 		return nil, s3err.EncryptionTypeMismatch
-	case customer && !spec.Customer.Is(e.CustomerKeyMD5):
+	case needsCustomerKey && !spec.Customer.Is(e.CustomerKeyMD5):
 		return nil, s3err.AccessDenied
 	}
 	return s.Encryption.AppendEncrypter(r.Context(), e, spec.Customer)

@@ -95,11 +95,11 @@ func countHeader(h http.Header, name string, fallback int) int {
 	return int(n)
 }
 
-// of returns the selected parts of o. As on AWS it always contains the number of parts, but lists them
-// only if they have checksums of which that of the object is composed.
+// of returns the page p of the parts of o, which must have parts. As on AWS, the result always has the number of parts,
+// but lists them only if the object's checksum is composed of their checksums.
 func (p partPage) of(ctx context.Context, o *client.Object) (*s3xml.ObjectParts, error) {
 	doc := &s3xml.ObjectParts{PartsCount: o.Parts.Len()}
-	first, err := o.Parts.After(ctx, 0, 1)
+	first, err := o.Parts.After(ctx, 0, 1) // only the first part
 	if err != nil {
 		return nil, err
 	}

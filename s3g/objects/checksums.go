@@ -12,8 +12,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3xml"
 )
 
-// uploadChecksum reads the checksum algorithm and type of an upload. Only CRCs support
-// FULL_OBJECT, and CRC64NVME supports nothing else.
+// uploadChecksum reads the checksum algorithm and type of an upload. Only CRCs support FULL_OBJECT, and CRC64NVME,
+// which is request.DefaultChecksum, supports nothing else.
 func uploadChecksum(h http.Header) (algorithm, kind string, err error) {
 	name := h.Get("X-Amz-Checksum-Algorithm")
 	kind = strings.ToUpper(h.Get("X-Amz-Checksum-Type"))
@@ -41,7 +41,8 @@ func uploadChecksum(h http.Header) (algorithm, kind string, err error) {
 	return algorithm, kind, nil
 }
 
-// completeType returns the checksum type of Complete, which must be the upload's.
+// completeType returns x-amz-checksum-type of a CompleteMultipartUpload request, or "". It must be the type with which
+// the upload was created.
 func completeType(r *request.Request, up *client.Upload) (string, error) {
 	kind := strings.ToUpper(r.Header.Get("X-Amz-Checksum-Type"))
 	switch {
@@ -79,19 +80,19 @@ func objectChecksums(h http.Header, kind string) ([]client.Checksum, error) {
 	return sums, nil
 }
 
-// addComposite computes the checksum of the object for algorithms that om does not combine. om
-// stores it, and compares the checksums of the parts with its own. If the client sent a checksum of
-// the object, addComposite compares it. If the upload no longer exists, its algorithm is unknown,
-// and om repeats its first response.
+// addComposite computes the object's checksum from those of the listed parts, if om cannot do so for the upload's
+// algorithm, and puts it into o.Computed. It also compares the result with the checksum that the client expects. The
+// client's checksums of the parts can be used for this, because om compares them with the stored ones.
 func addComposite(o *client.CompleteOptions, up *client.Upload, parts []client.Part) error {
 	expected := o.Checksums
 	if len(expected) > 0 && !client.CombinesChecksum(expected[0].Algorithm) {
 		o.Checksums = nil // om cannot verify this one, so it is compared below
+		// An upload without an id no longer exists, so its algorithm is unknown. om then repeats its first response.
 		if up.ID != "" && up.ChecksumAlgorithm != expected[0].Algorithm {
 			return s3err.InvalidRequest.Withf("The parts have no %s checksums to compare with.", expected[0].Algorithm)
 		}
 	}
-	if client.CombinesChecksum(up.ChecksumAlgorithm) {
+	if client.CombinesChecksum(up.ChecksumAlgorithm) { // also true without an algorithm
 		return nil
 	}
 	sums := make([]string, len(parts))
@@ -108,6 +109,7 @@ func addComposite(o *client.CompleteOptions, up *client.Upload, parts []client.P
 	o.Computed = &client.Checksum{Algorithm: up.ChecksumAlgorithm, Type: request.Composite,
 		Value: payload.Composite(up.ChecksumAlgorithm, sums)}
 	comparesHere := o.Checksums == nil && len(expected) > 0
+	// A composite checksum may end with the number of parts, such as "-3", which is not compared.
 	if comparesHere && withoutCount(expected[0].Value) != withoutCount(o.Computed.Value) {
 		return wrongChecksum(up.ChecksumAlgorithm)
 	}
@@ -148,10 +150,10 @@ func sameAlgorithm(upload, part string) error {
 		strings.ToLower(upload), strings.ToLower(part))
 }
 
-// setChecksums sets the checksum headers if the client asks for them. The checksum of the object
+// setRequestedChecksums sets the checksum headers if the client asks for them. The checksum of the object
 // is for all its bytes, so the response for a range has none. The response for a part has that of
 // the part.
-func setChecksums(h http.Header, r *request.Request, o *client.Object, v view) {
+func setRequestedChecksums(h http.Header, r *request.Request, o *client.Object, v view) {
 	if !strings.EqualFold(r.Header.Get("X-Amz-Checksum-Mode"), "ENABLED") {
 		return
 	}
@@ -162,11 +164,11 @@ func setChecksums(h http.Header, r *request.Request, o *client.Object, v view) {
 	case v.n != o.Size: // a range
 		return
 	}
-	putChecksums(h, sums)
+	setChecksumHeaders(h, sums)
 }
 
-// putChecksums sets x-amz-checksum-* and -type.
-func putChecksums(h http.Header, sums []client.Checksum) {
+// setChecksumHeaders sets x-amz-checksum-* and -type.
+func setChecksumHeaders(h http.Header, sums []client.Checksum) {
 	for _, c := range sums {
 		if header := payload.Header(c.Algorithm); header != "" {
 			h[header] = []string{c.Value}

@@ -18,6 +18,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3xml"
 )
 
+// anyOwner, as the expected owner in a call to the store, accepts a bucket whoever owns it.
+const anyOwner = ""
+
 // CopyObject handles PUT with x-amz-copy-source.
 func (s *Service) CopyObject(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	src, err := r.Source()
@@ -61,14 +64,15 @@ func changesProperties(h http.Header, o *client.CopyOptions) bool {
 // exist, so CopyError looks up the source bucket.
 func (s *Service) CopyError(src client.KeyRef, r *request.Request, err error) error {
 	if request.Translate(r, err).Code == s3err.NoSuchBucket.Code {
-		_, sourceErr := s.Store.GetBucket(r.Context(), src.BucketRef, "")
+		_, sourceErr := s.Store.GetBucket(r.Context(), src.BucketRef, anyOwner)
 		if !errors.Is(sourceErr, ozerr.BucketNotFound) {
 			return err // it is about the destination
 		}
 	}
+	// om also reports a delete marker as a missing key, but such a source has its own error in S3.
 	if errors.Is(err, ozerr.KeyNotFound) {
 		// GetObject returns a delete marker together with an error.
-		if o, _ := s.Store.GetObject(r.Context(), src, ""); o.DeleteMarker {
+		if o, _ := s.Store.GetObject(r.Context(), src, anyOwner); o.DeleteMarker {
 			return markerSource(src, &o)
 		}
 	}
@@ -151,6 +155,7 @@ func (s *Service) copy(r *request.Request, on *request.Resource, src client.KeyR
 	if err != nil {
 		return client.Object{}, err
 	}
+	// If the source is overwritten between the authorization and the copy, both are repeated.
 	for range copyAttempts {
 		from, err := s.Store.GetObject(r.Context(), src, o.SourceExpectedOwner)
 		// This comes before the check of err, because not every caller may learn that the source is missing.
@@ -197,7 +202,7 @@ func (s *Service) copyVersion(r *request.Request, on *request.Resource, src clie
 	if err != nil {
 		return client.Object{}, err
 	}
-	if wrongETag {
+	if wrongETag { // an imported ETag does not match the bytes, and writing them again computes the right one
 		return s.copyBytes(r, from, customer, spec, o)
 	}
 	// om looks up the source again, and must not share the blocks of a newer version.
@@ -205,7 +210,9 @@ func (s *Service) copyVersion(r *request.Request, on *request.Resource, src clie
 	if o.Encryption, err = s.rewrapped(r, from.Encryption, customer, spec); err != nil {
 		return client.Object{}, err
 	}
-	if o.Encryption != nil && from.Bucket.Versioning != "" { // imported versions can share a generation
+	// The rewrapped data key fits only this version. Imported versions can have the same generation, so the version is
+	// also named by its id.
+	if o.Encryption != nil && from.Bucket.Versioning != "" {
 		src.VersionID = request.VersionName(from.VersionID)
 	}
 	if o.Checksums, err = s.copiedChecksums(r, from, customer); err != nil {
@@ -298,6 +305,7 @@ func (s *Service) digestSource(r *request.Request, from *client.Object, customer
 // closes it.
 func (s *Service) readSource(r *request.Request, from *client.Object, customer *encryption.CustomerKey, part span,
 	algorithm string) (body *payload.Body, done func(), err error) {
+	// A large read gives back the request's memory, and waits for the memory of each piece instead.
 	r.BeginDownload(part.n)
 	source, err := s.Encryption.Read(r.Context(), *from, customer, part.off, part.n)
 	if err != nil {
@@ -311,7 +319,8 @@ func (s *Service) readSource(r *request.Request, from *client.Object, customer *
 	return body, done, nil
 }
 
-// rewrapped returns e with its data key wrapped again for spec; nil for nil.
+// rewrapped returns the encryption of a copy that shares the encrypted bytes of its source. e is the encryption of the
+// source, or nil for none. The data key stays the same, and is wrapped with the key that spec names.
 func (s *Service) rewrapped(r *request.Request, e *client.Encryption, customer *encryption.CustomerKey,
 	spec encryption.Spec) (*client.Encryption, error) {
 	if e == nil {
@@ -360,7 +369,7 @@ func (s *Service) copyBytes(r *request.Request, from *client.Object, customer *e
 
 // overwritten reports whether src is no longer the version from.
 func (s *Service) overwritten(r *request.Request, src client.KeyRef, from *client.Object) bool {
-	now, err := s.Store.GetObject(r.Context(), src, "")
+	now, err := s.Store.GetObject(r.Context(), src, anyOwner)
 	return err != nil || now.Generation != from.Generation
 }
 

@@ -20,8 +20,9 @@ func (s *Service) hasWrongETag(r *request.Request, from *client.Object) (bool, e
 			return false, err
 		}
 		etag, err := client.ETagOfParts(parts)
+		// If the ETags of the parts were imported too, an ETag that is computed from them proves nothing.
 		return etag != from.ETag || parts[0].ForeignETag, err
 	}
-	digests, err := s.digestSource(r, from, nil, "")
+	digests, err := s.digestSource(r, from, nil, "") // no customer key, and no checksum besides the MD5
 	return digests.ETag != from.ETag, err
 }

@@ -22,8 +22,9 @@ func withDefaultChecksum(up client.Upload) client.Upload {
 	return up
 }
 
-// addDefaultChecksum computes the checksum of the object from the stored parts, unless the client expects a value,
-// which om then computes. It leaves it to om to report missing parts, and to answer a repeated request.
+// addDefaultChecksum sets o.Computed to the object's default checksum, CRC64NVME, which it joins from the stored parts
+// that the client has listed. If the client expects a value of that algorithm, om computes it instead. A missing part
+// or upload is no error here: om reports it, or recognises a repeated request.
 func (s *Service) addDefaultChecksum(ctx context.Context, ref client.UploadRef, o *client.CompleteOptions,
 	listed []client.Part) error {
 	isDefault := func(c client.Checksum) bool { return c.Algorithm == request.DefaultChecksum }

@@ -87,6 +87,7 @@ func (s *Service) allowDeletion(r *request.Request, on *request.Resource, key *c
 	ref := client.KeyRef{BucketRef: r.BucketRef(), Key: key.Key, VersionID: key.VersionID}
 	err := s.Access.Allow(r, on, r.Action, ref)
 	if err == nil {
+		// A condition on the ETag reveals something about the content, so it needs the permission to read.
 		err = s.Access.AllowETags(r, on, ref, key.Condition.IfMatch)
 	}
 	if err != nil {
@@ -156,6 +157,7 @@ func deleteKey(o s3xml.ObjectIdentifier) (client.DeleteKey, *s3err.Error) {
 	return key, nil
 }
 
+// deleteResult returns the response of DeleteObjects. In quiet mode, it lists only the keys that have failed.
 func deleteResult(deletions []request.Deletion, quiet bool) *s3xml.DeleteResult {
 	res := new(s3xml.DeleteResult)
 	for _, o := range deletions {

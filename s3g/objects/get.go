@@ -19,7 +19,7 @@ func (s *Service) GetObject(w http.ResponseWriter, r *request.Request, on *reque
 	return s.SendObject(w, r, on, http.StatusOK)
 }
 
-// SendObject is GetObject with another status, which the error pages of websites have.
+// SendObject responds to a GET or HEAD with an object. status is 200, except for the error page of a website.
 func (s *Service) SendObject(w http.ResponseWriter, r *request.Request, on *request.Resource, status int) error {
 	o, v, err := s.openObject(w, r, on)
 	if err != nil {
@@ -32,13 +32,15 @@ func (s *Service) SendObject(w http.ResponseWriter, r *request.Request, on *requ
 		w.WriteHeader(status)
 		return nil
 	}
+	// A large download gives back the request's memory, and waits for the memory of each piece instead.
 	r.BeginDownload(v.n)
 	body, err := s.Encryption.Read(r.Context(), o, v.key, v.off, v.n)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = body.Close() }()
-	if err := body.Ready(); err != nil { // so that an unreadable object is a 503
+	// The status is sent only once reading has begun, so that an unreadable object is a 503 and not a broken 200.
+	if err := body.Ready(); err != nil {
 		return err
 	}
 	w.WriteHeader(status)
@@ -54,7 +56,8 @@ type view struct {
 	key    *encryption.CustomerKey // that the object needs; nil for none
 }
 
-// openObject looks up the object, checks the conditions and sets the headers.
+// openObject prepares the response to a GET or HEAD: it looks up the object, checks the conditions and sets the
+// headers. The view says which bytes to send, and with which status.
 func (s *Service) openObject(w http.ResponseWriter, r *request.Request,
 	on *request.Resource) (client.Object, view, error) {
 	isAnonymous := s.Access.Secure && r.Auth.Kind == sigv4.Anonymous
@@ -64,7 +67,7 @@ func (s *Service) openObject(w http.ResponseWriter, r *request.Request,
 	}
 	o, err := s.Access.Lookup(r, on)
 	if err != nil {
-		s.Buckets.FindCORS(r, on)
+		s.Buckets.FindCORS(r, on) // for the header Vary, because an error can be cached too
 		return o, view{}, err
 	}
 	r.Record.Transferred(o.Size)
@@ -78,7 +81,8 @@ func (s *Service) openObject(w http.ResponseWriter, r *request.Request,
 	switch failed := request.FailedCondition(conditions, &o); failed {
 	case "": // all conditions hold
 	case "If-None-Match", "If-Modified-Since":
-		// frontend.Writer decides by the type whether browsers need a sandbox, and then removes the header.
+		// A 304 has no Content-Type. It is set only for frontend.Writer, which decides by the type whether browsers
+		// need a sandbox, and then removes the header.
 		h["Content-Type"] = []string{cmp.Or(r.Query.Get("response-content-type"), o.Meta.Headers["Content-Type"])}
 		return o, view{}, s3err.NotModified
 	default:
@@ -97,7 +101,7 @@ func (s *Service) openObject(w http.ResponseWriter, r *request.Request,
 	if readsCurrentVersion {
 		s.Buckets.SetExpiration(h, r, &o)
 	}
-	setChecksums(h, r, &o, v)
+	setRequestedChecksums(h, r, &o, v)
 	h["Content-Length"] = []string{strconv.FormatInt(v.n, 10)}
 	if v.status == http.StatusPartialContent {
 		h["Content-Range"] = []string{v.contentRange(o.Size)}

@@ -20,10 +20,10 @@ import (
 // listing holds the parameters that both versions of ListObjects share.
 type listing struct {
 	client.ListOptions
-	encode func(string) string // encodes names as encoding-type specifies
-	typ    string              // encoding-type, "" or "url"
-	owners func(name string) s3xml.Owner
-	bucket client.Bucket // as authorized; empty in open mode, where writers own their objects
+	encode   func(string) string // encodes names as encoding-type specifies
+	encoding string              // encoding-type, "" or "url"
+	owners   func(name string) s3xml.Owner
+	bucket   client.Bucket // as authorized; empty in open mode, where writers own their objects
 	// metadata returns the metadata of an object that the caller may read; nil if the request does
 	// not ask for it.
 	metadata func(o *client.Object) (s3xml.ListedMetadata, error)
@@ -33,14 +33,14 @@ func (l listing) owner(o *client.ObjectInfo) s3xml.Owner {
 	return l.owners(access.OwnerIn(l.bucket, o))
 }
 
-// parseListing reads the common parameters.
+// parseListing reads the parameters that all listings of objects and versions have in common.
 func (s *Service) parseListing(r *request.Request, on *request.Resource) (listing, error) {
 	l := listing{encode: plainName, owners: s.Access.Owners(r)}
 	var err error
 	if l.Limit, err = countParam(r, "max-keys", request.MaxListKeys); err != nil {
 		return l, err
 	}
-	if l.typ, l.encode, err = encodingType(r); err != nil {
+	if l.encoding, l.encode, err = encodingType(r); err != nil {
 		return l, err
 	}
 	l.Prefix = r.Query.Get("prefix")
@@ -52,7 +52,7 @@ func (s *Service) parseListing(r *request.Request, on *request.Resource) (listin
 			return s.listedMetadata(r, on, l.bucket, o)
 		}
 	}
-	if on.Bucket != nil {
+	if on.Bucket != nil { // the authorization has looked it up; open mode does not need it
 		l.bucket = *on.Bucket
 	}
 	return l, nil
@@ -84,7 +84,7 @@ func camel(name string) string {
 	return first + strings.ToUpper(second[:1]) + second[1:]
 }
 
-// encodingType reads encoding-type and returns the function that encodes names.
+// encodingType returns the parameter encoding-type, "" or "url", and the function that encodes names accordingly.
 func encodingType(r *request.Request) (string, func(string) string, error) {
 	switch v := r.Query.Get("encoding-type"); v {
 	case "":
@@ -108,8 +108,8 @@ func (s *Service) fetch(r *request.Request, on *request.Resource, l listing) (cl
 	return s.Store.ListObjects(r.Context(), r.BucketRef(), l.ListOptions)
 }
 
-// ListObjects handles version 1. As on AWS, only responses to requests with a delimiter have a
-// NextMarker. Otherwise clients use the last key.
+// ListObjects handles GET of a bucket, in version 1 of the operation. As on AWS, only responses to requests with a
+// delimiter have a NextMarker. Otherwise clients continue after the last key.
 func (s *Service) ListObjects(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	l, err := s.parseListing(r, on)
 	if err != nil {
@@ -127,7 +127,7 @@ func (s *Service) ListObjects(w http.ResponseWriter, r *request.Request, on *req
 	}
 	doc := &s3xml.ListBucketResult{
 		Name: r.Bucket, Prefix: l.encode(l.Prefix), Marker: l.encode(l.After), MaxKeys: l.Limit,
-		Delimiter: l.encode(l.Delimiter), EncodingType: l.typ, IsTruncated: page.Truncated,
+		Delimiter: l.encode(l.Delimiter), EncodingType: l.encoding, IsTruncated: page.Truncated,
 		Contents: contents, CommonPrefixes: commonPrefixes(page.CommonPrefixes, l.encode),
 	}
 	if page.Truncated && l.Delimiter != "" {
@@ -140,7 +140,7 @@ func (s *Service) ListObjects(w http.ResponseWriter, r *request.Request, on *req
 // clients do not time out. Clients of version 1 need a last key to continue.
 const emptyPageAfter = 5 * time.Second
 
-// ListObjectsV2 handles version 2.
+// ListObjectsV2 handles GET ?list-type=2 of a bucket.
 func (s *Service) ListObjectsV2(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	if v := r.Query.Get("list-type"); v != "2" {
 		return s3err.Argument("list-type", v, "Invalid List Type specified in Request")
@@ -151,6 +151,8 @@ func (s *Service) ListObjectsV2(w http.ResponseWriter, r *request.Request, on *r
 	}
 	startAfter := r.Query.Get("start-after")
 	l.After = startAfter
+	// A listing of the past may have to skip many keys. After this time it returns an empty page with a token, so that
+	// the client does not time out.
 	l.EmptyAfter = emptyPageAfter
 	var token *string // an empty one has no effect, but the response repeats it
 	if v, ok := r.Query["continuation-token"]; ok {
@@ -172,7 +174,7 @@ func (s *Service) ListObjectsV2(w http.ResponseWriter, r *request.Request, on *r
 	doc := &s3xml.ListBucketV2Result{
 		Name: r.Bucket, Prefix: l.encode(l.Prefix), StartAfter: l.encode(startAfter), ContinuationToken: token,
 		KeyCount: len(page.Objects) + len(page.CommonPrefixes), MaxKeys: l.Limit,
-		Delimiter: l.encode(l.Delimiter), EncodingType: l.typ, IsTruncated: page.Truncated,
+		Delimiter: l.encode(l.Delimiter), EncodingType: l.encoding, IsTruncated: page.Truncated,
 		Contents: contents, CommonPrefixes: commonPrefixes(page.CommonPrefixes, l.encode),
 	}
 	if page.Truncated {
@@ -187,6 +189,7 @@ func (l listing) contents(page client.Listing, withOwner bool) ([]s3xml.Contents
 	for i := range page.Objects {
 		o := &page.Objects[i]
 		out[i] = s3xml.Contents{
+			// The date has whole seconds, like the header Last-Modified of the same object.
 			Key: l.encode(o.Key), LastModified: o.Modified.Truncate(time.Second), Size: o.Size,
 			StorageClass: request.ClassOrDefault(o.Meta.StorageClass),
 		}
@@ -201,7 +204,7 @@ func (l listing) contents(page client.Listing, withOwner bool) ([]s3xml.Contents
 			who := l.owner(o)
 			out[i].Owner = &who
 		}
-		if l.metadata != nil {
+		if l.metadata != nil { // the request has MinIO's parameter metadata=true
 			var err error
 			if out[i].ListedMetadata, err = l.metadata(&client.Object{ObjectInfo: *o}); err != nil {
 				return nil, err

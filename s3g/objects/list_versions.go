@@ -29,7 +29,7 @@ func (s *Service) ListObjectVersions(w http.ResponseWriter, r *request.Request, 
 	}
 	doc := &s3xml.ListVersionsResult{
 		Name: r.Bucket, Prefix: l.encode(l.Prefix), KeyMarker: l.encode(l.After), VersionIDMarker: marker,
-		MaxKeys: l.Limit, Delimiter: l.encode(l.Delimiter), EncodingType: l.typ, IsTruncated: page.Truncated,
+		MaxKeys: l.Limit, Delimiter: l.encode(l.Delimiter), EncodingType: l.encoding, IsTruncated: page.Truncated,
 		CommonPrefixes: commonPrefixes(page.CommonPrefixes, l.encode),
 	}
 	if page.Truncated {
@@ -38,6 +38,7 @@ func (s *Service) ListObjectVersions(w http.ResponseWriter, r *request.Request, 
 	}
 	for i := range page.Versions {
 		e := l.entry(&page.Versions[i])
+		// l.metadata is set if the request has MinIO's parameter metadata=true.
 		if l.metadata != nil && !page.Versions[i].DeleteMarker {
 			if e.ListedMetadata, err = l.metadata(&page.Versions[i]); err != nil {
 				return err
@@ -67,7 +68,7 @@ func versionMarker(r *request.Request) (string, error) {
 // fetchVersions returns a page of versions. With max-keys=0 it only checks that the bucket exists.
 func (s *Service) fetchVersions(r *request.Request, on *request.Resource, l listing,
 	marker string) (client.VersionListing, error) {
-	s.Buckets.FindCORS(r, on)
+	s.Buckets.FindCORS(r, on) // for the header Vary, because a listing can be cached
 	if l.Limit == 0 {
 		_, err := s.Store.GetBucket(r.Context(), r.BucketRef(), l.ExpectedOwner)
 		return client.VersionListing{}, err

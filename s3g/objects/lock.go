@@ -55,7 +55,8 @@ func (s *Service) PutObjectRetention(w http.ResponseWriter, r *request.Request, 
 	return s.SetLock(w, r, on)
 }
 
-// ReadRetention reads the document of PUT ?retention.
+// ReadRetention reads the document of PUT ?retention. The result is not nil even with an error, because the request is
+// authorized before the error is reported.
 func ReadRetention(r *request.Request) (*request.Gives, error) {
 	change := &client.LockChange{}
 	doc := new(s3xml.Retention)
@@ -118,6 +119,7 @@ func requireLockDigest(r *request.Request, p *client.Protection) error {
 	if !needsDigest || payload.HasDigest(r.Header) {
 		return nil
 	}
+	// With these values, the signature does not cover the body.
 	switch r.Header.Get("X-Amz-Content-Sha256") {
 	case "", "UNSIGNED-PAYLOAD", "STREAMING-UNSIGNED-PAYLOAD-TRAILER":
 		return s3err.InvalidRequest.With("Content-MD5 OR x-amz-checksum- HTTP header is required for Put Object " +

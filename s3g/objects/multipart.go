@@ -62,7 +62,9 @@ func (s *Service) CreateMultipartUpload(w http.ResponseWriter, r *request.Reques
 // one step.
 func (s *Service) CompleteMultipartUpload(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	up, err := s.Access.UploadOf(r, on)
-	if err != nil && !errors.Is(err, ozerr.NoSuchUpload) { // the same request may have completed it before
+	// A missing upload is no error yet: the client may be repeating a request that has succeeded, and om then repeats
+	// its response.
+	if err != nil && !errors.Is(err, ozerr.NoSuchUpload) {
 		return err
 	}
 	uploadExists := up.ID != ""
@@ -79,6 +81,8 @@ func (s *Service) CompleteMultipartUpload(w http.ResponseWriter, r *request.Requ
 	if err != nil {
 		return err
 	}
+	// om computes the object's checksum from the parts, except in two cases that the gateway adds to o: algorithms that
+	// om does not combine, and the default checksum of an upload that has named none.
 	if err := addComposite(&o, &up, parts); err != nil {
 		return err
 	}

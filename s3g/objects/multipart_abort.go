@@ -30,6 +30,7 @@ func NewAbortedUploads() AbortedUploads {
 // aborted. Any other upload that does not exist is NoSuchUpload.
 func (s *Service) AbortMultipartUpload(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	ref := r.UploadRef(on)
+	// om keeps no record of aborted uploads, so the gateway remembers the latest ones by this hash.
 	name := sha256.Sum256([]byte(r.Bucket + "/" + r.Key + "\x00" + ref.ID)) // no key contains U+0000
 	err := s.Store.AbortUpload(r.Context(), ref)
 	isRepetition := errors.Is(err, ozerr.NoSuchUpload) && s.Aborted.Contains(name)

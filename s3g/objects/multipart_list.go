@@ -22,7 +22,7 @@ func (s *Service) ListParts(w http.ResponseWriter, r *request.Request, on *reque
 			return err
 		}
 	}
-	kind, encode, err := encodingType(r)
+	encoding, encode, err := encodingType(r)
 	if err != nil {
 		return err
 	}
@@ -42,7 +42,7 @@ func (s *Service) ListParts(w http.ResponseWriter, r *request.Request, on *reque
 		Initiator: owners(page.Upload.Owner), Owner: owners(uploadOwner(&page.Upload)),
 		StorageClass:      request.ClassOrDefault(page.Upload.Meta.StorageClass),
 		ChecksumAlgorithm: page.Upload.ChecksumAlgorithm, ChecksumType: page.Upload.ChecksumType,
-		PartNumberMarker: after, MaxParts: limit, EncodingType: kind, IsTruncated: page.Truncated,
+		PartNumberMarker: after, MaxParts: limit, EncodingType: encoding, IsTruncated: page.Truncated,
 	}
 	for _, p := range page.Parts {
 		part := s3xml.Part{PartNumber: p.Number, LastModified: p.Modified, ETag: request.Quote(p.ETag), Size: p.Size}
@@ -60,10 +60,11 @@ func (s *Service) ListMultipartUploads(w http.ResponseWriter, r *request.Request
 	if err != nil {
 		return err
 	}
-	kind, encode, err := encodingType(r)
+	encoding, encode, err := encodingType(r)
 	if err != nil {
 		return err
 	}
+	// With max-uploads=0, the bucket must still be looked up. One upload is requested then, and dropped.
 	o := client.UploadListOptions{
 		Prefix: r.Query.Get("prefix"), Delimiter: r.Query.Get("delimiter"),
 		AfterKey: r.Query.Get("key-marker"), Limit: max(limit, 1), ExpectedOwner: r.ExpectedOwner(on),
@@ -80,7 +81,7 @@ func (s *Service) ListMultipartUploads(w http.ResponseWriter, r *request.Request
 	}
 	doc := &s3xml.ListMultipartUploadsResult{
 		Bucket: r.Bucket, KeyMarker: encode(o.AfterKey), UploadIDMarker: o.AfterUploadID,
-		Delimiter: encode(o.Delimiter), Prefix: encode(o.Prefix), EncodingType: kind,
+		Delimiter: encode(o.Delimiter), Prefix: encode(o.Prefix), EncodingType: encoding,
 		MaxUploads: limit, IsTruncated: page.Truncated, CommonPrefixes: commonPrefixes(page.CommonPrefixes, encode),
 	}
 	if page.Truncated {

@@ -46,6 +46,7 @@ func (s *Service) UploadPart(w http.ResponseWriter, r *request.Request, on *requ
 		return err
 	}
 	up = withDefaultChecksum(up)
+	// With Always, the part gets the upload's checksum even if the client sends one of another algorithm.
 	body, err := r.OpenBody(payload.Options{MaxSize: request.MaxPart, Algorithm: up.ChecksumAlgorithm, Always: true})
 	if err != nil {
 		return err
@@ -65,11 +66,13 @@ func (s *Service) UploadPart(w http.ResponseWriter, r *request.Request, on *requ
 	h := w.Header()
 	request.SetEncryptionHeaders(h, up.Encryption)
 	h["Etag"] = []string{request.Quote(part.ETag)}
-	putChecksums(h, partChecksum(&part))
+	setChecksumHeaders(h, partChecksum(&part))
 	delete(h, "X-Amz-Checksum-Type") // AWS offers it for objects only
 	return request.WriteEmpty(w)
 }
 
+// putPart stores body as the part of up with that number. The store calls Finish after the last byte, so a body with a
+// wrong digest never becomes a part.
 func (s *Service) putPart(r *request.Request, on *request.Resource, up client.Upload, number int, body *payload.Body,
 	encrypter *encryption.Encrypter) (client.Part, error) {
 	return s.Store.PutPart(r.Context(), r.UploadRef(on), number, encrypter.Reader(body), client.PutOptions{
@@ -81,8 +84,8 @@ func (s *Service) putPart(r *request.Request, on *request.Resource, up client.Up
 	})
 }
 
-// UploadPartCopy handles PUT ?uploadId&partNumber with x-amz-copy-source. The new part shares the blocks of the
-// source if it can, see sharablePart. Otherwise the bytes go through the gateway.
+// UploadPartCopy handles PUT ?uploadId&partNumber with x-amz-copy-source. If the range is exactly one part of the
+// source, the new part can usually share its blocks. Otherwise the bytes go through the gateway.
 func (s *Service) UploadPartCopy(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	number, err := partNumber(r)
 	if err != nil {
@@ -98,7 +101,7 @@ func (s *Service) UploadPartCopy(w http.ResponseWriter, r *request.Request, on *
 	if err != nil {
 		return err
 	}
-	src, part, err := s.partSource(r, on)
+	src, srcRange, err := s.partSource(r, on)
 	if err != nil {
 		return err
 	}
@@ -106,20 +109,21 @@ func (s *Service) UploadPartCopy(w http.ResponseWriter, r *request.Request, on *
 	if err != nil {
 		return err
 	}
-	first, err := src.Parts.InRange(r.Context(), part.off, 1)
+	first, err := src.Parts.InRange(r.Context(), srcRange.off, 1) // the part in which the range begins
 	if err != nil {
 		return err
 	}
-	copied, shared := s.sharablePart(&src, first, part, &up)
+	copied, canShare := s.sharablePart(&src, first, srcRange, &up)
 	copied.Number = number
-	if shared {
-		copied, err = s.Store.SharePart(r.Context(), r.UploadRef(on), &src, part.off, copied)
+	if canShare {
+		copied, err = s.Store.SharePart(r.Context(), r.UploadRef(on), &src, srcRange.off, copied)
 	}
+	// Sharing is refused if the range does not consist of whole blocks, or has been deleted meanwhile.
 	sharingRefused := errors.Is(err, ozerr.InvalidRequest)
-	if !shared || sharingRefused {
+	if !canShare || sharingRefused {
 		var body *payload.Body
 		var done func()
-		if body, done, err = s.readSource(r, &src, key, part, up.ChecksumAlgorithm); err == nil {
+		if body, done, err = s.readSource(r, &src, key, srcRange, up.ChecksumAlgorithm); err == nil {
 			defer done()
 			copied, err = s.putPart(r, on, up, number, body, encrypter)
 		}
@@ -132,7 +136,7 @@ func (s *Service) UploadPartCopy(w http.ResponseWriter, r *request.Request, on *
 	doc := &s3xml.CopyPartResult{LastModified: copied.Modified, ETag: request.Quote(copied.ETag)}
 	if namesChecksum { // AWS does not show the default checksum here
 		setXMLChecksums(&doc.Checksums, copied.Checksums)
-		doc.ChecksumType = ""
+		doc.ChecksumType = "" // AWS offers it for objects only
 	}
 	return request.WriteXML(w, doc)
 }
@@ -149,6 +153,7 @@ func (s *Service) sharablePart(src *client.Object, first client.PartRange, want 
 	}
 	parts := first.Parts
 	offset := first.Offset
+	// A foreign ETag was imported from another store, and one with a dash is computed from parts.
 	etagIsMD5 := !src.ForeignETag && !strings.Contains(src.ETag, "-")
 	if src.Parts.Len() == 0 && etagIsMD5 { // the whole object can serve as one part
 		parts = []client.Part{{Size: src.Size, ETag: src.ETag, Checksums: src.Checksums}}

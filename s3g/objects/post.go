@@ -58,6 +58,7 @@ func (s *Service) PostObject(w http.ResponseWriter, r *request.Request, on *requ
 	return s.respondToForm(w, r, f, o)
 }
 
+// formKey returns the object key from the field "key" of a form.
 func formKey(f *form.Form) (string, error) {
 	key := f.Value("key")
 	switch {

@@ -56,6 +56,8 @@ func (s *Service) storeObject(h http.Header, r *request.Request, on *request.Res
 	options.ExpectedOwner = r.ExpectedOwner(on)
 	options.Size = body.Size()
 	appends := options.WriteOffset != nil
+	// The store calls Finish between the last byte and the commit. An append is authorized again then, because another
+	// user may have created the object while the body arrived.
 	options.Finish = func(int64) (client.Digests, error) {
 		digests, err := encrypter.Digests(body)
 		if err == nil && appends {
@@ -71,7 +73,7 @@ func (s *Service) storeObject(h http.Header, r *request.Request, on *request.Res
 	h["Etag"] = []string{request.Quote(o.ETag)}
 	request.SetNewVersionHeader(h, &o)
 	s.Buckets.SetExpiration(h, r, &o)
-	putChecksums(h, o.Checksums)
+	setChecksumHeaders(h, o.Checksums)
 	request.SetEncryptionHeaders(h, options.Encryption)
 	return o, nil
 }

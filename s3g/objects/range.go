@@ -112,31 +112,32 @@ func selectView(r *request.Request, o *client.Object) (view, error) {
 		return all, nil
 	}
 	s, ok, err := parseRange(header, o.Size)
-	if !ok || err != nil {
+	if !ok || err != nil { // as on AWS, a header that is not one range of bytes is ignored
 		return all, err
 	}
 	return view{span: s, status: http.StatusPartialContent}, nil
 }
 
-// partView returns the part that r names. An object that was not uploaded in parts is its own
-// part 1.
-func partView(r *request.Request, o *client.Object, all view) (view, error) {
+// partView returns the range of o that the parameter partNumber of r selects. whole is the view of the whole object. An
+// object that was not uploaded in parts is its own part 1.
+func partView(r *request.Request, o *client.Object, whole view) (view, error) {
 	n, err := partNumber(r)
 	if err != nil {
-		return all, err
+		return whole, err
 	}
 	if o.Parts.Len() == 0 && n == 1 {
-		if all.n > 0 { // 206 needs a Content-Range, which cannot describe zero bytes
-			all.status = http.StatusPartialContent
+		if whole.n > 0 { // 206 needs a Content-Range, which cannot describe zero bytes
+			whole.status = http.StatusPartialContent
 		}
-		return all, nil
+		return whole, nil
 	}
+	// This fetches one part: the first with a number of at least n. Part numbers can have gaps.
 	found, err := o.Parts.After(r.Context(), n-1, 1)
 	if err != nil {
-		return all, err
+		return whole, err
 	}
 	if len(found.Parts) == 0 || found.Parts[0].Number != n {
-		return all, s3err.InvalidPart.WithField("PartNumber", r.Query.Get("partNumber"))
+		return whole, s3err.InvalidPart.WithField("PartNumber", r.Query.Get("partNumber"))
 	}
 	p := &found.Parts[0]
 	v := view{span: span{found.Offset, p.Size}, status: http.StatusPartialContent, part: p}

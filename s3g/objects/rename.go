@@ -34,6 +34,7 @@ func (s *Service) RenameObject(w http.ResponseWriter, r *request.Request, on *re
 	if err != nil {
 		return err
 	}
+	// If the source is overwritten between the authorization and the rename, both are repeated.
 	for range copyAttempts {
 		from, err := s.allowRename(r, on, src, o.Token)
 		if err != nil {
@@ -44,8 +45,9 @@ func (s *Service) RenameObject(w http.ResponseWriter, r *request.Request, on *re
 			return request.WriteEmpty(w)
 		}
 		if from.Generation == storage.NoGeneration && o.Token != "" {
-			// The source is missing, and this was no repetition of an earlier rename. So it must now be decided
-			// whether the caller may learn that.
+			// The source is missing. allowRename has let that pass, because a request with a client token may repeat a
+			// rename that has succeeded. om has not confirmed that, so the caller now needs the permission to learn
+			// that the source is missing.
 			if err := s.Access.AllowSource(r, on, src, &from, ozerr.KeyNotFound, renameKeepsTags); err != nil {
 				return err
 			}
@@ -53,7 +55,7 @@ func (s *Service) RenameObject(w http.ResponseWriter, r *request.Request, on *re
 		if !errors.Is(err, ozerr.PreconditionFailed) {
 			return request.SourceError(src, r, err)
 		}
-		wasPinned := from.Generation != 0 // not in open mode
+		wasPinned := from.Generation != 0 // in open mode, allowRename looks up no version
 		retry := wasPinned && s.overwritten(r, src, &from)
 		if !retry {
 			return err // a condition of the client has failed
@@ -72,6 +74,7 @@ func renameOptions(r *request.Request, on *request.Resource) (o client.RenameOpt
 		return o, s3err.Argument("x-amz-client-token", request.Text(o.Token),
 			"The client token must have at most 64 visible ASCII characters.")
 	}
+	// The headers without a prefix, such as If-Match, are about the destination.
 	if o.Condition, err = renameCondition(r, ""); err != nil {
 		return o, err
 	}
@@ -79,10 +82,8 @@ func renameOptions(r *request.Request, on *request.Resource) (o client.RenameOpt
 	return o, err
 }
 
-// allowRename decides whether the caller may rename src, and returns the version that the decision is
-// about. In open mode it returns none. If src does not exist, the version has NoGeneration, and the decision is
-// whether the caller may know that. With a client token, that is left open: the caller may have renamed src before,
-// which only om knows.
+// allowRename decides whether the caller may rename src, and returns the version that the decision is about. In open
+// mode it returns the zero Object. If src does not exist, the version has NoGeneration.
 func (s *Service) allowRename(r *request.Request, on *request.Resource, src client.KeyRef,
 	token string) (client.Object, error) {
 	if !s.Access.Secure {
@@ -91,13 +92,17 @@ func (s *Service) allowRename(r *request.Request, on *request.Resource, src clie
 	from, err := s.Store.StatObject(r.Context(), src, r.ExpectedOwner(on))
 	switch {
 	case storage.Absent(err) && token != "":
+		// With a client token, the request may repeat a rename that has succeeded, which only om knows. RenameObject
+		// decides after om has answered.
 		return client.Object{Generation: storage.NoGeneration}, nil
 	case storage.Absent(err):
+		// Not every caller may learn that the source is missing.
 		denied := s.Access.AllowSource(r, on, src, &from, err, renameKeepsTags)
 		return client.Object{Generation: storage.NoGeneration}, denied
 	case err != nil:
 		return from, err
 	}
+	// A rename reads the source, gives its ACL to the new key, and deletes the source.
 	if err := s.Access.AllowSource(r, on, src, &from, nil, renameKeepsTags); err != nil {
 		return from, err
 	}

@@ -27,7 +27,8 @@ func (s *Service) PutObjectTagging(w http.ResponseWriter, r *request.Request, on
 	return s.setTags(w, r, on, on.Gives.Tags, request.WriteEmpty)
 }
 
-// ReadObjectTags reads the document of PUT ?tagging.
+// ReadObjectTags reads the document of PUT ?tagging. The result is not nil even with an error, because the request is
+// authorized before the error is reported.
 func ReadObjectTags(r *request.Request) (*request.Gives, error) {
 	tags, err := request.ReadTagging(r)
 	if err == nil && len(tags) > request.MaxTags {
@@ -49,8 +50,8 @@ func (s *Service) DeleteObjectTagging(w http.ResponseWriter, r *request.Request,
 func (s *Service) setTags(w http.ResponseWriter, r *request.Request, on *request.Resource, tags map[string]string,
 	respond func(http.ResponseWriter) error) error {
 	if on.Found != nil && on.Found.Err != nil {
-		// The authorization has found no object, and does not cover one that another user has written since.
-		// Lookup repeats its error.
+		// The authorization has found no object, so it does not cover one that another user has written since. Lookup
+		// does not ask om again, but returns the error of that first lookup.
 		_, err := s.Access.Lookup(r, on)
 		return err
 	}
