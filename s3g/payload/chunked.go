@@ -71,7 +71,7 @@ func (cr *chunkReader) release() {
 
 // Read returns bytes of the object, and io.EOF after the end of the HTTP body.
 func (cr *chunkReader) Read(p []byte) (int, error) {
-	for cr.left == 0 {
+	for cr.left == 0 { // the current chunk is used up
 		if cr.done {
 			return 0, io.EOF
 		}
@@ -84,13 +84,13 @@ func (cr *chunkReader) Read(p []byte) (int, error) {
 	}
 	n, err := cr.r.Read(p)
 	cr.left -= int64(n)
-	if cr.sum != nil {
+	if cr.sum != nil { // the hash that the signature of the chunk covers
 		cr.sum.Write(p[:n])
 	}
 	if err != nil && n > 0 {
 		err = nil // the next read returns it again
 	}
-	return n, unexpected(err)
+	return n, readError(err)
 }
 
 // next ends a chunk and starts another. Bytes are returned before the signature of their chunk
@@ -112,7 +112,7 @@ func (cr *chunkReader) next() error {
 	cr.left = size
 	cr.signature = signature
 	cr.total += size
-	if size == 0 {
+	if size == 0 { // an empty chunk is the last one
 		return cr.finish()
 	}
 	return nil
@@ -122,7 +122,7 @@ func (cr *chunkReader) next() error {
 func (cr *chunkReader) endOfData() error {
 	crlf, err := cr.r.Peek(2)
 	if err != nil {
-		return unexpected(err)
+		return readError(err)
 	}
 	if string(crlf) != "\r\n" {
 		return malformed("no CRLF after chunk data")
@@ -149,7 +149,7 @@ func (cr *chunkReader) header() (size int64, signature string, err error) {
 	case errors.Is(err, bufio.ErrBufferFull):
 		return 0, "", malformed("chunk header too long")
 	case err != nil:
-		return 0, "", unexpected(err)
+		return 0, "", readError(err)
 	}
 	line, ok := bytes.CutSuffix(line, []byte("\r\n"))
 	if !ok || len(line) > maxHeader {
@@ -186,7 +186,7 @@ func (cr *chunkReader) finish() error {
 	rest, err := io.ReadAll(io.LimitReader(cr.r, maxTrailers+1))
 	switch {
 	case err != nil:
-		return unexpected(err)
+		return readError(err)
 	case len(rest) > maxTrailers:
 		return malformed("trailer too long")
 	case !cr.claims.trailing && len(bytes.TrimSpace(rest)) > 0:
@@ -240,7 +240,7 @@ func (cr *chunkReader) addTrailer(name, value string) {
 // verifyTrailer checks the signature of the trailer, and that it contains exactly what the
 // headers announced.
 func (cr *chunkReader) verifyTrailer(signature string) error {
-	announced := 0
+	announced := 0 // the number of lines: x-amz-trailer names at most one checksum
 	if t := cr.claims.trailer; t != nil {
 		announced = 1
 		if _, ok := cr.trailers[strings.ToLower(t.header)]; !ok {

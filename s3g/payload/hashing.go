@@ -40,7 +40,8 @@ type digester struct {
 	wg     sync.WaitGroup
 }
 
-// add adds a hash and returns its index in sums. It must be called before the first write.
+// add returns the index in sums of the hash with that algorithm, and adds the hash if there is none. A new hash must be
+// added before the first write.
 func (d *digester) add(a *algorithm) int {
 	if d.sums == nil {
 		d.sums = d.array[:0] // saves an allocation
@@ -54,7 +55,8 @@ func (d *digester) add(a *algorithm) int {
 	return len(d.sums) - 1
 }
 
-// start moves the slow hashes to lanes. They keep the bytes written before.
+// start gives each slow hash a lane: a goroutine that hashes the pieces from a channel while the body is being stored.
+// A hash continues from the bytes that it has got so far.
 func (d *digester) start() {
 	for i := range d.sums {
 		s := &d.sums[i]
@@ -73,8 +75,9 @@ func (d *digester) start() {
 	}
 }
 
-// write hashes p, now or in a lane. hold keeps p unchanged until the function that it returns is
-// called. Without hold, write copies p if necessary. write blocks if the lanes are too slow.
+// write adds p to all hashes: to the fast ones at once, and to the slow ones through their goroutines, the lanes. The
+// lanes read p after write has returned. hold keeps p unchanged for them until release is called; without hold, they
+// get a copy. write blocks if the lanes are too slow.
 func (d *digester) write(p []byte, hold func() (release func())) {
 	for i := range d.sums {
 		if s := &d.sums[i]; !s.inLane {
@@ -98,13 +101,13 @@ func (d *digester) send(p []byte, hold func() func()) {
 	}
 }
 
-// copy collects small writes whose buffer will be reused, so that lanes do not wake up for a few
-// bytes.
+// copy passes p to the hashing goroutines as a copy, because the caller will reuse p. It collects copySize bytes before
+// it sends them, so that the goroutines do not wake up for a few bytes.
 func (d *digester) copy(p []byte) {
 	for len(p) > 0 {
 		if d.copied == nil {
 			d.copied = copies.Get().(*copied)
-			d.copied.hold() // until sendCopy
+			d.copied.hold() // keeps the buffer out of the pool until sendCopy has passed it on
 		}
 		c := d.copied
 		n := min(len(p), copySize-len(c.bytes))

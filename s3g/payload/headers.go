@@ -42,10 +42,10 @@ func readClaims(r *http.Request, objectChecksums bool) (claims, error) {
 	c := claims{size: r.ContentLength}
 	steps := []func(*claims, *http.Request) error{
 		(*claims).readSHA256, (*claims).readSize, (*claims).readMD5, (*claims).readTrailer,
-		(*claims).readChecksum, (*claims).readWanted,
+		(*claims).readChecksum, (*claims).checkSDKAlgorithm,
 	}
 	if objectChecksums {
-		steps = steps[:4] // without readChecksum and readWanted
+		steps = steps[:4] // without readChecksum and checkSDKAlgorithm
 	}
 	for _, read := range steps {
 		if err := read(&c, r); err != nil {
@@ -55,7 +55,8 @@ func readClaims(r *http.Request, objectChecksums bool) (claims, error) {
 	return c, nil
 }
 
-// readSHA256 reads x-amz-content-sha256: a mode, or a hash.
+// readSHA256 reads x-amz-content-sha256. The value is either the hash of the body, or a keyword such as
+// STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER, which says whether the body has chunks, signatures and a trailer.
 func (c *claims) readSHA256(r *http.Request) error {
 	v := r.Header.Get("X-Amz-Content-Sha256")
 	if v == "" && strings.Contains(r.URL.RawQuery, "X-Amz-Content-Sha256=") { // a presigned URL
@@ -102,7 +103,7 @@ func CheckHash(v string) error {
 	return err
 }
 
-// readSize reads the size of the object from the header that holds it for this encoding.
+// readSize reads the size of the object in an aws-chunked body, whose Content-Length also counts the chunk headers.
 func (c *claims) readSize(r *http.Request) error {
 	if !c.chunked {
 		return nil
@@ -115,6 +116,7 @@ func (c *claims) readSize(r *http.Request) error {
 	return nil
 }
 
+// readMD5 reads Content-MD5, if the request has it.
 func (c *claims) readMD5(r *http.Request) error {
 	v, ok := r.Header["Content-Md5"]
 	if !ok {
@@ -168,6 +170,7 @@ func (c *claims) readTrailer(r *http.Request) error {
 		return nil
 	}
 	a := byHeader(strings.TrimSpace(v))
+	// c.trailing means that x-amz-content-sha256 has announced a body with a trailer.
 	if a == nil || !c.trailing {
 		return s3err.InvalidRequest.With("The value specified in the x-amz-trailer header is not supported")
 	}
@@ -176,9 +179,9 @@ func (c *claims) readTrailer(r *http.Request) error {
 	return nil
 }
 
-// readWanted reads x-amz-sdk-checksum-algorithm, which names the checksum in the request. As on
+// checkSDKAlgorithm reads x-amz-sdk-checksum-algorithm, which names the checksum in the request. As on
 // AWS, that checksum must be there.
-func (c *claims) readWanted(r *http.Request) error {
+func (c *claims) checkSDKAlgorithm(r *http.Request) error {
 	v := r.Header.Get("X-Amz-Sdk-Checksum-Algorithm")
 	if v == "" {
 		return nil

@@ -69,9 +69,9 @@ type Body struct {
 	minSize  int64
 	confirm  func() error
 
-	digests                 digester
-	iMD5, iSHA256, iChecked int        // indexes in digests; -1: not computed
-	added                   *algorithm // computed in addition to the client's; nil: none
+	digests                              digester
+	md5Index, sha256Index, checksumIndex int        // indexes in digests; -1: not computed
+	added                                *algorithm // computed in addition to the client's; nil: none
 
 	size     int64 // read so far
 	err      error // sticky
@@ -90,9 +90,10 @@ func Open(r *http.Request, o Options) (*Body, error) {
 	if c.size > o.MaxSize {
 		return nil, tooLarge(c.size, o.MaxSize)
 	}
-	if c.asymmetric && o.Verifier != nil {
+	if c.asymmetric && o.Verifier != nil { // chunks with SigV4A signatures cannot be verified
 		return nil, s3err.NotImplemented.Wrap(errNoVerifier)
 	}
+	// The caller's algorithm is computed if the client sends no checksum, or with o.Always in addition to the client's.
 	wanted := byName(o.Algorithm)
 	if c.algorithm == nil {
 		c.algorithm = wanted
@@ -127,16 +128,17 @@ func Digest(r io.Reader, size int64, algorithm string) *Body {
 
 // newBody returns a body that computes the MD5, for the ETag, and the digests that c names.
 func newBody(src io.Reader, c claims, maxSize int64) *Body {
-	b := &Body{src: src, claims: c, maxSize: maxSize, iSHA256: -1, iChecked: -1}
-	b.iMD5 = b.digests.add(md5sum)
+	// The indexes are positions in b.digests; -1 means that the hash is not computed.
+	b := &Body{src: src, claims: c, maxSize: maxSize, sha256Index: -1, checksumIndex: -1}
+	b.md5Index = b.digests.add(md5sum)
 	if c.algorithm != nil {
-		b.iChecked = b.digests.add(c.algorithm)
+		b.checksumIndex = b.digests.add(c.algorithm)
 	}
 	if c.sha256 != nil {
-		b.iSHA256 = b.digests.add(contentSHA256)
+		b.sha256Index = b.digests.add(contentSHA256)
 	}
 	if c.size > promoteAt {
-		b.digests.start()
+		b.digests.start() // a large body is hashed in other goroutines
 	}
 	return b
 }
@@ -165,10 +167,10 @@ func (b *Body) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// ReadShared is Read for callers that call Digests before the bytes become visible. io.EOF means
-// that the body is complete; for large bodies only Digests reports whether it is valid. If hold is
-// not nil, p is hashed without a copy: it must not change from each call of hold until the function
-// that hold returned is called.
+// ReadShared is like Read, but does not wait for the hashes of a large body. So io.EOF only means that the body is
+// complete, and the caller must call Digests to learn whether it is valid, before the bytes become visible. If hold is
+// not nil, other goroutines hash p without a copy. hold is called for each of them, and p must not change until each
+// release has been called.
 func (b *Body) ReadShared(p []byte, hold func() (release func())) (int, error) {
 	if b.err != nil {
 		return 0, b.err
@@ -178,7 +180,7 @@ func (b *Body) ReadShared(p []byte, hold func() (release func())) (int, error) {
 	}
 	n, err := b.src.Read(p)
 	if hold != nil && err == nil {
-		n, err = b.fillPiece(p, n)
+		n, err = b.fillPiece(p, n) // reads on, because few bytes are not worth waking a hashing goroutine
 	}
 	if n > 0 {
 		b.hashBytes(p[:n], hold)
@@ -187,14 +189,14 @@ func (b *Body) ReadShared(p []byte, hold func() (release func())) (int, error) {
 	case b.size > b.maxSize:
 		b.err = tooLarge(b.size, b.maxSize)
 	case err == io.EOF:
-		b.err = b.complete()
+		b.err = b.complete() // io.EOF if the size is right
 		if b.err == io.EOF && b.digests.lanes == nil {
 			b.verify() // small bodies are hashed already
 		}
-	case err != nil && b.internal:
+	case err != nil && b.internal: // the bytes come from the store, so the client is not to blame
 		b.err = err
 	case err != nil:
-		b.err = unexpected(err)
+		b.err = readError(err)
 	}
 	return n, b.err
 }
@@ -244,12 +246,12 @@ var errUnread = errors.New("payload: body not read to its end")
 // error if they do not match those that the client sent.
 func (b *Body) Digests() (Digests, error) {
 	if b.err == io.EOF {
-		b.verify()
+		b.verify() // replaces io.EOF with an error if a digest does not match
 	}
 	switch b.err {
 	case io.EOF:
 		return b.result, nil
-	case nil:
+	case nil: // the body has not been read to its end
 		return Digests{}, s3err.InternalError.Wrap(errUnread)
 	}
 	return Digests{}, b.err
@@ -258,7 +260,7 @@ func (b *Body) Digests() (Digests, error) {
 // Close stops hashing and releases buffers. The result of Digests stays valid. It does not close
 // the body of the request.
 func (b *Body) Close() error {
-	if b.src == nil {
+	if b.src == nil { // closed already
 		return nil
 	}
 	b.digests.close()
@@ -274,8 +276,8 @@ func (b *Body) Close() error {
 	return nil
 }
 
-// unexpected converts an error of the connection to an S3 error.
-func unexpected(err error) error {
+// readError converts an error of the connection to an S3 error.
+func readError(err error) error {
 	var ours *s3err.Error
 	switch {
 	case err == nil, errors.As(err, &ours):

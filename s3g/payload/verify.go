@@ -25,7 +25,8 @@ func (b *Body) verify() {
 		}
 	}
 	b.result.Size = b.size
-	b.result.MD5 = hex.EncodeToString(b.sum(b.iMD5))
+	b.result.MD5 = hex.EncodeToString(b.sum(b.md5Index))
+	// The result has the client's checksum first, and then the one that was computed in addition, if any.
 	for _, a := range [...]*algorithm{b.claims.algorithm, b.added} {
 		if a != nil {
 			index := b.digests.add(a) // finds the hash that was added before
@@ -44,11 +45,12 @@ func (b *Body) checkCaller() error {
 	return b.confirm()
 }
 
+// checkSHA256 compares the body with the hash in x-amz-content-sha256.
 func (b *Body) checkSHA256() error {
-	if b.iSHA256 < 0 { // the client has sent none
+	if b.sha256Index < 0 { // the client has sent none
 		return nil
 	}
-	if got := b.sum(b.iSHA256); !bytes.Equal(got, b.claims.sha256) {
+	if got := b.sum(b.sha256Index); !bytes.Equal(got, b.claims.sha256) {
 		return s3err.XAmzContentSHA256Mismatch.
 			WithField("ClientComputedContentSHA256", hex.EncodeToString(b.claims.sha256)).
 			WithField("S3ComputedContentSHA256", hex.EncodeToString(got))
@@ -56,11 +58,12 @@ func (b *Body) checkSHA256() error {
 	return nil
 }
 
+// checkMD5 compares the body with Content-MD5, if the client has sent that.
 func (b *Body) checkMD5() error {
 	if b.claims.md5 == nil {
 		return nil
 	}
-	if got := b.sum(b.iMD5); !bytes.Equal(got, b.claims.md5) {
+	if got := b.sum(b.md5Index); !bytes.Equal(got, b.claims.md5) {
 		return s3err.BadDigest.
 			WithField("ExpectedDigest", hex.EncodeToString(b.claims.md5)).
 			WithField("CalculatedDigest", base64.StdEncoding.EncodeToString(got))
@@ -76,7 +79,7 @@ func (b *Body) checkChecksum() error {
 			return s3err.InvalidRequest.Withf("Value for %s trailing header is invalid.", strings.ToLower(t.header))
 		}
 	}
-	if want != nil && !bytes.Equal(b.sum(b.iChecked), want) {
+	if want != nil && !bytes.Equal(b.sum(b.checksumIndex), want) {
 		return s3err.BadDigest.Withf("The %s you specified did not match the calculated checksum.",
 			b.claims.algorithm.name)
 	}

@@ -65,7 +65,7 @@ func Read(r *http.Request) (*Form, error) {
 			return nil, err
 		}
 		if strings.EqualFold(name, "file") {
-			body.over = true
+			body.over = true // the limits on the fields do not apply to the file
 			f.File = part
 			if err := f.substitute(baseName(filename), size); err != nil {
 				return nil, err
@@ -108,7 +108,7 @@ func (p *preface) nextPart(parts *multipart.Reader) (*multipart.Part, error) {
 
 // Read enforces the limits on bytes and header lines until the file begins.
 func (p *preface) Read(b []byte) (int, error) {
-	if p.over {
+	if p.over { // the file has begun
 		return p.r.Read(b)
 	}
 	if p.left == 0 || p.headLines > maxHeadLines {
@@ -163,7 +163,8 @@ func baseName(path string) string {
 	return path[strings.LastIndexAny(path, `/\`)+1:]
 }
 
-// substitute replaces ${filename} in the fields, which total size bytes. Their limit also applies to the result.
+// substitute replaces ${filename} in the values of the form. size is the bytes of all fields before that. It fails if
+// the fields would grow beyond maxFields bytes.
 func (f *Form) substitute(filename string, size int) error {
 	const variable = "${filename}"
 	for _, value := range f.values {

@@ -87,6 +87,7 @@ func plainEscapes(raw []byte) []byte {
 // expirations are the accepted ISO 8601 formats.
 var expirations = []string{time.RFC3339Nano, "2006-01-02T15:04Z07:00", "20060102T150405Z"}
 
+// readExpiration parses the time at which the policy expires. raw is nil if the policy has none.
 func (p *Policy) readExpiration(raw json.RawMessage) error {
 	var text string
 	if raw == nil {
@@ -95,8 +96,8 @@ func (p *Policy) readExpiration(raw json.RawMessage) error {
 	if err := json.Unmarshal(raw, &text); err != nil {
 		return bad("Invalid 'expiration' value: must be a string.")
 	}
-	for _, form := range expirations {
-		t, err := time.Parse(form, text)
+	for _, layout := range expirations {
+		t, err := time.Parse(layout, text)
 		if err == nil {
 			p.Expiration = t
 			return nil
@@ -105,6 +106,8 @@ func (p *Policy) readExpiration(raw json.RawMessage) error {
 	return bad("Invalid 'expiration' value: '" + text + "'")
 }
 
+// readConditions parses the conditions of the policy. Each is an object, such as {"acl": "private"}, or a list, such as
+// ["starts-with", "$key", "photos/"].
 func (p *Policy) readConditions(raw json.RawMessage) error {
 	if raw == nil {
 		return bad("Policy missing condition or statement list.")
@@ -138,7 +141,8 @@ func (p *Policy) simple(raw json.RawMessage) error {
 		if !ok {
 			return bad("Invalid Simple-Condition: value must be a string.")
 		}
-		p.add(false, field, text)
+		const startsWith = false // the field must have exactly this value
+		p.add(startsWith, field, text)
 	}
 	return nil
 }
@@ -249,7 +253,7 @@ func denied(why string) error { return s3err.AccessDenied.With("Invalid accordin
 // empty value.
 func (c condition) holds(value string, present bool) bool {
 	switch {
-	case !c.prefix:
+	case !c.prefix: // "eq"; all other cases are "starts-with"
 		return present && value == c.value
 	case c.value == "":
 		return true
