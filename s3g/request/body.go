@@ -70,12 +70,12 @@ func ReadDigested(r *Request, v any) error {
 // OpenBody opens the body of the request. In secure mode it verifies the signatures of the chunks
 // and the trailer.
 func (r *Request) OpenBody(o payload.Options) (*payload.Body, error) {
-	if r.Confirm != nil {
+	if r.Confirm != nil { // secure mode
 		// A key can be revoked while a slow body arrives, so the caller's rights are checked on the way and at the end.
 		r.Incoming.SetCheck(func() error { return r.Revoked(r) })
 		o.Confirm = func() error {
 			r.BodyEnded = true
-			if time.Since(r.Start) < ConfirmAfter {
+			if time.Since(r.Start) < ConfirmAfter { // the first decision is still fresh
 				return nil
 			}
 			return r.Confirm(r)

@@ -63,16 +63,17 @@ func (r *Request) Initiator() string {
 	return r.Caller.ID // of root or of a federated session
 }
 
-// OwnerHeader returns the bucket owner that a header expects, "" for any. The account id that STS returns
-// means the caller: other users have the same id, but own other buckets. In open mode it means any owner,
-// because callers who use several access keys own all of their buckets.
+// OwnerHeader returns the bucket owner that a header such as x-amz-expected-bucket-owner names, "" for any owner.
 func (r *Request) OwnerHeader(header string) string {
 	v := r.Header.Get(header)
 	switch {
 	case v != identity.AccountID:
 		return Text(v)
+	// The value is the account id that STS returns to everybody. In open mode it means any owner, because one person
+	// may have created buckets with several access keys.
 	case r.Caller == nil:
 		return ""
 	}
+	// All users have that account id, but own different buckets. So it stands for the caller.
 	return r.Caller.Owner
 }

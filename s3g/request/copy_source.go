@@ -17,10 +17,7 @@ const (
 // versionMark separates the source from its version. Any other question mark belongs to the key.
 const versionMark = "?versionId="
 
-// CopySource parses x-amz-copy-source: bucket/key or /bucket/key with an optional ?versionId,
-// escaped as a query. It decodes the value before it splits it, because goofys escapes the slash.
-// As on AWS, "+" is a space, on which goofys relies. Only geesefs means a plus by it, as on MinIO, and would otherwise
-// leave such files behind when it renames them.
+// CopySource parses x-amz-copy-source: bucket/key or /bucket/key with an optional ?versionId, escaped as a query.
 func CopySource(h http.Header) (client.KeyRef, error) {
 	raw := h.Get("X-Amz-Copy-Source")
 	source := raw
@@ -32,9 +29,12 @@ func CopySource(h http.Header) (client.KeyRef, error) {
 			return client.KeyRef{}, err
 		}
 	}
+	// As on AWS, "+" means a space, on which goofys relies. Only geesefs means a plus by it, as on MinIO, and could
+	// otherwise not rename files with a plus in their name.
 	if strings.HasPrefix(h.Get("User-Agent"), "GeeseFS/") {
 		source = strings.ReplaceAll(source, "+", "%2B")
 	}
+	// The value is decoded before it is split, because goofys escapes the slash after the bucket.
 	plain, err := url.QueryUnescape(source)
 	if err != nil {
 		return client.KeyRef{}, badSource(raw)

@@ -37,7 +37,8 @@ func HeaderName(name string) bool {
 		func(c rune) bool { return !LetterOrDigit(c) && !strings.ContainsRune("!#$%&'*+-.^_`|~", c) })
 }
 
-// HeaderValue returns the header value that Text has converted to s.
+// HeaderValue returns the original bytes of a header value that Text has converted for storing. Text leaves valid UTF-8
+// as it is. Any other value gets the prefix latin1, and one character for each byte.
 func HeaderValue(s string) string {
 	rest, ok := strings.CutPrefix(s, latin1)
 	if !ok {

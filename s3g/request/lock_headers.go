@@ -58,6 +58,7 @@ func HeaderLock(r *Request, p *client.Protection) error {
 	return nil
 }
 
+// headerRetention parses the values of x-amz-object-lock-mode and x-amz-object-lock-retain-until-date.
 func headerRetention(mode, until string, now time.Time) (*client.Retention, error) {
 	switch {
 	case mode == "" || until == "":

@@ -59,8 +59,9 @@ type Outcome struct {
 // maxNames is how many names are kept for a request: more than the keys of DeleteObjects.
 const maxNames = 2000
 
-// Decided implements Recorder. The verdict is the first denial or, without one, the first decision. Other resources
-// that the request was allowed to use are kept as names.
+// Decided implements Recorder. A request can need several decisions, but the audit log has one verdict: the first
+// denial or, without one, the first decision. The other resources that the request was allowed to use are added to
+// o.names, which the audit log lists too.
 func (o *Outcome) Decided(v Verdict) {
 	o.names = append(o.names, v.Names...)
 	if o.Verdict == nil {

@@ -88,6 +88,7 @@ func TagMap(set []s3xml.Tag) (map[string]string, error) {
 // tagText reports whether AWS allows all characters of s in tags: letters, digits, spaces and _ .
 // : / = + - @.
 func tagText(s string) bool {
+	// The inner function returns true for a forbidden character.
 	return utf8.ValidString(s) && !strings.ContainsFunc(s, func(c rune) bool {
 		if unicode.IsLetter(c) || unicode.IsNumber(c) {
 			return false

@@ -48,6 +48,7 @@ func FailedCondition(c client.Condition, o *client.Object) string {
 // destination of a copy. On AWS, If-None-Match must be "*"; other stores accept entity tags.
 func WriteCondition(h http.Header) (client.Condition, error) {
 	c := client.Condition{IfMatch: Etags(h["If-Match"]), IfNoneMatch: Etags(h["If-None-Match"])}
+	// A list is nil without the header, and empty if the header has no entity tag.
 	switch {
 	case c.IfMatch != nil && c.IfNoneMatch != nil:
 		return c, s3err.InvalidRequest.With("If-Match and If-None-Match cannot be given together")
@@ -86,8 +87,8 @@ func DeleteCondition(h http.Header) (c client.Condition, err error) {
 	return c, nil
 }
 
-// conditionsOfOM returns the headers of an operation with the conditions that om evaluates. The gateway evaluates
-// those of reads and of the source of a copy, and names the one that fails itself.
+// conditionsOfOM returns the names of the conditional headers that om evaluates for an operation. The conditions of
+// reads and of a copy's source are not among them, because the gateway evaluates those.
 func conditionsOfOM(op string) []string {
 	switch op {
 	case "PutObject", "CopyObject", "CompleteMultipartUpload":

@@ -120,7 +120,7 @@ func MarkerError(r *Request, o *client.Object) error {
 			WithHeader("Allow", http.MethodDelete).
 			WithHeader("Last-Modified", o.Modified.UTC().Format(http.TimeFormat))
 	}
-	if o.Imported {
+	if o.Imported { // the marker was copied from another store
 		e = e.WithHeader("X-Amz-Replication-Status", "REPLICA")
 	}
 	return e.WithHeader("X-Amz-Delete-Marker", "true").WithHeader("X-Amz-Version-Id", VersionName(o.VersionID))

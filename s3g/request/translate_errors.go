@@ -80,7 +80,7 @@ func Translate(r *Request, err error) *s3err.Error {
 	}
 	inner, ok := errors.AsType[*ozerr.Error](err)
 	if !ok { // a bare code, without a message or details
-		return locateError(r, e).Wrap(err)
+		return addResourceFields(r, e).Wrap(err)
 	}
 	if inner.Code == ozerr.Unavailable && inner.Detail == ozerr.Busy {
 		return s3err.SlowDown.Wrap(err)
@@ -91,7 +91,7 @@ func Translate(r *Request, err error) *s3err.Error {
 	if inner.Message != "" && needsExplanation(e) {
 		e = e.With(inner.Message)
 	}
-	return locateError(r, e).Wrap(err)
+	return addResourceFields(r, e).Wrap(err)
 }
 
 // needsExplanation reports whether e is about a mistake of the client that only the store's own message describes.
@@ -103,8 +103,8 @@ func needsExplanation(e *s3err.Error) bool {
 	return false
 }
 
-// locateError adds the XML elements that name the resource, as AWS does.
-func locateError(r *Request, e *s3err.Error) *s3err.Error {
+// addResourceFields adds the XML elements that name the resource, as AWS does.
+func addResourceFields(r *Request, e *s3err.Error) *s3err.Error {
 	if len(e.Fields) > 0 {
 		return e
 	}
@@ -224,7 +224,8 @@ func NotImplemented(op, sub string) error {
 	return s3err.NotImplemented.Withf("The operation %s is not implemented. %s", op, instead)
 }
 
-// SourceError adds the bucket or key of the source to an error.
+// SourceError makes an error about a missing bucket, key or version name src, the source of a copy, instead of the
+// destination that r addresses. It returns other errors unchanged.
 func SourceError(src client.KeyRef, r *Request, err error) error {
 	switch e := Translate(r, err); e.Code {
 	case s3err.NoSuchBucket.Code:

@@ -22,14 +22,15 @@ var UnimplementedHeaders = map[string]string{
 
 const forceDeleteHeader = "X-Minio-Force-Delete"
 
-// CheckHeaders returns NotImplemented if r has one of UnimplementedHeaders, unless its value turns the feature off.
-// DeleteBucket may be forced, because it fails if anything is left to delete.
+// CheckHeaders returns NotImplemented if r has one of UnimplementedHeaders, unless its value, "OFF" or "false", turns
+// the feature off.
 func CheckHeaders(r *Request) error {
 	for name, values := range r.Header {
-		instead, found := UnimplementedHeaders[name]
+		advice, found := UnimplementedHeaders[name]
 		if !found {
 			continue
 		}
+		// Ignoring this header deceives nobody: an empty bucket is deleted anyway, and any other gives an error.
 		if name == forceDeleteHeader && r.Op == "DeleteBucket" {
 			continue
 		}
@@ -37,7 +38,7 @@ func CheckHeaders(r *Request) error {
 		turnsOff := value == HoldOff || strings.EqualFold(value, "false")
 		if !turnsOff {
 			name = strings.ToLower(name)
-			return s3err.NotImplemented.Withf("The header %s is not implemented. %s", name, instead).
+			return s3err.NotImplemented.Withf("The header %s is not implemented. %s", name, advice).
 				WithField("Header", name)
 		}
 	}

@@ -32,13 +32,14 @@ func VirtualBucket(ctx context.Context, host string, domains []string) string {
 	return bucket
 }
 
-// localBucket returns the bucket in BUCKET.localhost:PORT, or "". Development setups also give the store itself such a
-// name, and use paths: without a port behind a proxy, or with one of the usual names of the service.
+// localBucket returns the bucket in a host of the form BUCKET.localhost:PORT, or "".
 func localBucket(host string) string {
+	// Without a port, NAME.localhost is taken for a proxy's name of the store itself.
 	name, _, isLocal := strings.Cut(strings.ToLower(host), ".localhost:")
 	if !isLocal || strings.Contains(name, ".") {
 		return ""
 	}
+	// Development setups often give the store itself one of these names, and put the bucket in the path.
 	if slices.Contains([]string{"s3", "s3g", "minio", "ozone"}, name) {
 		return ""
 	}
