@@ -13,7 +13,8 @@ const (
 	bytesPerValue = 16
 )
 
-// Check returns an error if a document has too many values for its size. It does not check the syntax.
+// Check returns an error if a document has too many values for its size. A value can take two bytes in the text, but
+// far more memory once it is decoded. Check does not check the syntax.
 func Check(text []byte) error {
 	values := 0
 	quoted := false
