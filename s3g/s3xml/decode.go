@@ -31,6 +31,7 @@ func Unmarshal(body []byte, v any) error {
 	body = bytes.TrimPrefix(body, []byte("\uFEFF")) // .NET sends a byte order mark
 	d := xml.NewTokenDecoder(&guard{
 		d: xml.NewDecoder(bytes.NewReader(body)), body: body, doc: documentSchema(reflect.TypeOf(v)),
+		// The budget limits the memory of the decoded structs, in proportion to the size of the document.
 		budget: structsPerByte*len(body) + spareStructs,
 	})
 	if err := d.Decode(v); err != nil {
@@ -39,6 +40,7 @@ func Unmarshal(body []byte, v any) error {
 		}
 		return s3err.MalformedXML.Wrap(err)
 	}
+	// The document must end after its root element.
 	switch _, err := d.Token(); {
 	case err == nil:
 		return s3err.MalformedXML.Wrap(errors.New("content after the root element"))
@@ -70,12 +72,12 @@ func (l *List[T]) UnmarshalXML(d *xml.Decoder, start xml.StartElement) error {
 // guard passes on the tokens of an S3 request: the text and the elements that its schema has, in the S3
 // namespace. It drops comments, and fails on everything else.
 type guard struct {
-	d      *xml.Decoder
-	body   []byte // what d reads
-	budget int    // bytes that further structs may take
-	doc    *schema
-	path   []element // the elements that have started and not ended
-	root   bool      // the root element has started
+	d       *xml.Decoder
+	body    []byte // what d reads
+	budget  int    // bytes that further structs may take
+	doc     *schema
+	path    []element // the elements that have started and not ended
+	sawRoot bool      // the root element has started
 }
 
 type element struct {
@@ -132,7 +134,7 @@ func (g *guard) Token() (xml.Token, error) {
 				return nil, errors.New("text in place of an element")
 			}
 		case xml.ProcInst:
-			if g.root || !strings.EqualFold(t.Target, "xml") {
+			if g.sawRoot || !strings.EqualFold(t.Target, "xml") {
 				return nil, errors.New("processing instruction")
 			}
 		case xml.Directive:
@@ -191,9 +193,9 @@ func (g *guard) start(t xml.StartElement) (_ xml.Token, err error) {
 	switch n := len(g.path); {
 	case n == maxDepth:
 		err = errors.New("nested too deep")
-	case n > 0:
+	case n > 0: // the parent decides whether it can have this child
 		s, err = g.path[n-1].add(t.Name.Local)
-	case g.root:
+	case g.sawRoot:
 		err = errors.New("second root element")
 	}
 	if err != nil {
@@ -204,7 +206,7 @@ func (g *guard) start(t xml.StartElement) (_ xml.Token, err error) {
 	if g.budget < 0 {
 		return nil, errors.New("too many empty elements")
 	}
-	g.root = true
+	g.sawRoot = true
 	g.path = append(g.path, element{schema: s})
 	t.Name.Space = Namespace // clients may leave it out
 	return t, nil

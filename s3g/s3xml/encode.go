@@ -52,11 +52,13 @@ func ControlError(e *s3err.Error, resource, requestID, hostID string) []byte {
 	return appendEnd(b, "ErrorResponse")
 }
 
+// appendError writes the element <Error> for e.
 func appendError(b []byte, e *s3err.Error, resource, requestID, hostID string) []byte {
 	b = append(b, "<Error>"...)
 	b = appendText(b, "Code", e.Code)
 	message := appendText(nil, "Message", e.Message)
-	b = append(b, bytes.ReplaceAll(message, []byte("&quot;"), []byte(`"`))...) // as on AWS, and programs search it
+	// AWS does not escape quotes in the message, and programs search the response for its exact text.
+	b = append(b, bytes.ReplaceAll(message, []byte("&quot;"), []byte(`"`))...)
 	for _, f := range e.Fields {
 		b = appendText(b, f.Name, f.Value)
 	}
@@ -138,7 +140,7 @@ func (p *plan) add(i int, f reflect.StructField) {
 
 // append writes the fields of the struct v, without its own start and end tags.
 func (p *plan) append(b []byte, v reflect.Value) []byte {
-	if p.appender && v.CanAddr() {
+	if p.appender && v.CanAddr() { // the type has its own, faster encoder
 		return v.Addr().Interface().(appender).appendTo(b)
 	}
 	for i := range p.fields {
@@ -149,13 +151,13 @@ func (p *plan) append(b []byte, v reflect.Value) []byte {
 			b = f.embedded.append(b, fv)
 		case f.text:
 			b = appendEscaped(b, fv.String())
-		case f.any:
+		case f.any: // a list of structs, each with its element name in XMLName
 			b = appendNamed(b, fv)
 		case f.attr: // written in the start tag
 			continue
 		case f.omitEmpty && fv.IsZero():
 			continue
-		case f.outer != "":
+		case f.outer != "": // a tag such as "Buckets>Bucket"
 			b = appendStart(b, f.outer)
 			b = f.appendAll(b, fv)
 			b = appendEnd(b, f.outer)
@@ -224,6 +226,7 @@ func appendAttributes(b []byte, v reflect.Value) []byte {
 	return b
 }
 
+// appendValue writes the content of an element, without its tags. It panics for a type that no S3 document has.
 func appendValue(b []byte, v reflect.Value) []byte {
 	switch v.Kind() {
 	case reflect.String:

@@ -49,10 +49,10 @@ func documentSchema(t reflect.Type) *schema {
 	return s.(*schema)
 }
 
-// schemaOf returns the schema of the elements that a field of type t holds. A struct without fields is open, because
-// only its presence counts.
+// schemaOf returns the schema of the elements that a field of type t holds. A struct without fields is open, which
+// means that it accepts any content, because only its presence counts.
 func schemaOf(t reflect.Type) *schema {
-	once := t.Kind() != reflect.Slice
+	once := t.Kind() != reflect.Slice // only the element of a list may be repeated
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
 		t = t.Elem()
 	}
@@ -87,13 +87,13 @@ func (s *schema) addFields(t reflect.Type) {
 
 // child returns the schema of an element within s. The error is NotImplemented or MalformedXML.
 func (s *schema) child(name string) (*schema, error) {
-	switch instead := unimplemented[name]; {
-	case s.open:
+	switch advice := unimplemented[name]; {
+	case s.open: // s may contain anything
 		return &schema{open: true}, nil
 	case s.children[name] != nil:
 		return s.children[name], nil
-	case instead != "":
-		return nil, s3err.NotImplemented.Withf("The element %s is not implemented. %s", name, instead)
+	case advice != "":
+		return nil, s3err.NotImplemented.Withf("The element %s is not implemented. %s", name, advice)
 	}
 	return nil, s3err.MalformedXML.Withf("%s: the element %.64q is unknown at this position.",
 		s3err.MalformedXML.Message, name)
