@@ -30,7 +30,8 @@ type Store struct{ storage.Store }
 // ReadObject returns exactly what GetObject has described.
 const etagPrefix = "sosapi-"
 
-// GetObject implements storage.Objects. If no object has the key of a document, it makes one up.
+// GetObject implements storage.Objects. Veeam learns about a store by reading two documents from the bucket, system.xml
+// and capacity.xml. If no real object has such a key, GetObject describes a generated one.
 func (s *Store) GetObject(ctx context.Context, ref client.KeyRef, expectedOwner string) (client.Object, error) {
 	o, err := s.Store.GetObject(ctx, ref, expectedOwner)
 	hasDocumentKey := ref.Key == systemKey || ref.Key == capacityKey
@@ -97,6 +98,7 @@ func (s *Store) capacity(ctx context.Context, b client.Bucket) (c capacityInfo, 
 	if quota := b.Usage.QuotaBytes; quota > 0 && quota < total {
 		total = quota
 		used = b.Usage.Bytes
+		// The rest of the quota is free only as far as the disks have space. A bucket can be above its quota.
 		free = min(free, quota-min(used, quota))
 	}
 	return capacityInfo{Capacity: int64(total), Available: int64(free), Used: int64(used)}, nil
