@@ -34,6 +34,8 @@ func Parse(doc []byte) (*Config, error) {
 // Marshal returns the XML document of the configuration.
 func (c *Config) Marshal() []byte { return s3xml.Marshal(&c.doc) }
 
+// check returns AWS's error for an invalid website configuration. A valid one either redirects all requests, or has an
+// index document.
 func check(d *s3xml.WebsiteConfiguration) error {
 	if all := d.RedirectAllRequestsTo; all != nil {
 		switch {
@@ -70,6 +72,7 @@ func check(d *s3xml.WebsiteConfiguration) error {
 	return nil
 }
 
+// checkRule returns AWS's error for an invalid routing rule.
 func checkRule(r *s3xml.RoutingRule) error {
 	to := r.Redirect
 	if to == nil {
@@ -160,8 +163,9 @@ func (c *Config) ErrorPage() string {
 // beforeLookup stands for the error status of a page that has not been looked up yet.
 const beforeLookup = 0
 
-// Route returns where q is redirected. failed is the status of the error that the page gives, or beforeLookup.
-func (c *Config) Route(q Request, failed int) (Redirect, bool) {
+// Route returns where q is redirected, and whether it is. It is called before the page is looked up, with beforeLookup
+// as failedStatus, and again with the HTTP status if the lookup fails.
+func (c *Config) Route(q Request, failedStatus int) (Redirect, bool) {
 	if all := c.doc.RedirectAllRequestsTo; all != nil {
 		return Redirect{http.StatusMovedPermanently, q.location(all.Protocol, all.HostName, escape(q.Key))}, true
 	}
@@ -170,24 +174,24 @@ func (c *Config) Route(q Request, failed int) (Redirect, bool) {
 	}
 	for i := range c.doc.RoutingRules.Rules {
 		r := &c.doc.RoutingRules.Rules[i]
-		if applies(r.Condition, q.Key, failed) {
+		if applies(r.Condition, q.Key, failedStatus) {
 			return redirect(r, q), true
 		}
 	}
 	return Redirect{}, false
 }
 
-// applies reports whether a rule with condition c applies. Rules about errors apply after the page has
-// been looked up, all others before that.
-func applies(c *s3xml.RoutingCondition, key string, failed int) bool {
+// applies reports whether a rule with condition c applies. Rules about errors apply after the page has been looked up,
+// all others before that. failedStatus is the HTTP status of the failed lookup, or beforeLookup.
+func applies(c *s3xml.RoutingCondition, key string, failedStatus int) bool {
 	if c == nil {
-		return failed == beforeLookup
+		return failedStatus == beforeLookup
 	}
 	wanted := beforeLookup
 	if c.HTTPErrorCodeReturnedEquals != nil {
 		wanted = *c.HTTPErrorCodeReturnedEquals
 	}
-	return failed == wanted && strings.HasPrefix(key, value(c.KeyPrefixEquals))
+	return failedStatus == wanted && strings.HasPrefix(key, value(c.KeyPrefixEquals))
 }
 
 // redirect returns where the rule r sends the request q.

@@ -32,7 +32,8 @@ func New(o *objects.Service) *Service {
 var selectingHeaders = []string{"Range", "If-Range", "If-Match", "If-None-Match", "If-Modified-Since",
 	"If-Unmodified-Since"}
 
-// Endpoint is the endpoint of the websites in buckets. The query has no meaning.
+// Endpoint describes how the gateway recognises a request for the website of a bucket, by its host name, and how errors
+// are sent there, as HTML pages.
 func (*Service) Endpoint() request.Endpoint {
 	return request.Endpoint{
 		Level: request.Site,
@@ -80,7 +81,7 @@ func (s *Service) Serve(w http.ResponseWriter, r *request.Request, on *request.R
 	if to, ok := config.Route(asked, beforeLookup); ok {
 		return sendRedirect(w, to)
 	}
-	get := withKey(r, config.Page(asked.Key))
+	get := withKey(r, config.Page(asked.Key)) // for a folder, its index document
 	page, err := s.findPage(get, b)
 	if err != nil {
 		return s.missingPage(w, r, b, config, asked, request.Translate(get, err))
@@ -113,7 +114,8 @@ func (s *Service) missingPage(w http.ResponseWriter, r *request.Request, b clien
 		return failed
 	}
 	get.Request = get.Clone(get.Context())
-	for _, name := range selectingHeaders { // they apply to the missing page
+	// Headers such as Range were meant for the missing page, and must not apply to the error page.
+	for _, name := range selectingHeaders {
 		delete(get.Header, name)
 	}
 	return s.sendPage(w, get, page, failed.Status)
