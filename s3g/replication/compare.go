@@ -65,14 +65,15 @@ func (v *version) isCopy(remote s3client.Version) bool {
 	// Encryption at the target may change the ETag, so for an encrypted copy a matching version id is enough.
 	idSuffices := v.HasID() && remote.Encrypted()
 	sameContent := v.SameContent(remote) || idSuffices
-	if !sameContent || !v.sameForm(remote) {
+	if !sameContent || !v.sameSizeAndEncryption(remote) {
 		return false
 	}
 	return v.HasID() || v.sameMetadata(remote)
 }
 
-// sameForm reports whether the object at the target has the size of the version, and is encrypted if the version is.
-func (v *version) sameForm(remote s3client.Version) bool {
+// sameSizeAndEncryption reports whether the object at the target has the size of the version, and is encrypted if the
+// version is.
+func (v *version) sameSizeAndEncryption(remote s3client.Version) bool {
 	if remote.Marker || remote.Size != v.Size {
 		return false
 	}
@@ -89,10 +90,12 @@ func (v *version) sameMetadata(remote s3client.Version) bool {
 	})
 }
 
-// compareContent reads both objects, and returns errNewer unless their content and metadata are equal. ETags
-// cannot decide this, because a copy has a different ETag if it is encrypted or split into different parts.
+// compareContent is for an object at the target that may be newer than our version. It reads both, and returns errNewer
+// unless their content and metadata are equal. ETags cannot decide this, because a copy has a different ETag if it is
+// encrypted or split into different parts.
 func (v *version) compareContent(ctx context.Context, remote s3client.Version) error {
-	if !v.sameForm(remote) || !v.sameMetadata(remote) {
+	if !v.sameSizeAndEncryption(remote) || !v.sameMetadata(remote) {
+		// If the target has renamed metadata, that is the more helpful error.
 		return cmp.Or(v.renamedMetadata(remote), error(errNewer))
 	} else if v.Size == 0 {
 		return nil
@@ -107,7 +110,7 @@ func (v *version) compareContent(ctx context.Context, remote s3client.Version) e
 		return err
 	}
 	r := v.Request(http.MethodGet, "")
-	r.Header.Set("Accept-Encoding", "identity")
+	r.Header.Set("Accept-Encoding", "identity") // the stored bytes, without compression on the way
 	resp, err := v.remote.Do(ctx, r)
 	if err != nil {
 		return err
@@ -142,7 +145,7 @@ func (v *version) sendTags(ctx context.Context, remote s3client.Version) error {
 
 // sendRetention extends or tightens the retention at the target. It never shortens a retention.
 func (v *version) sendRetention(ctx context.Context, remote s3client.Retention) error {
-	own := v.Retention.At(time.Now())
+	own := v.Retention.At(time.Now()) // zero if it has ended, or is about to
 	if own.Mode == "" {
 		return nil
 	}
@@ -151,15 +154,17 @@ func (v *version) sendRetention(ctx context.Context, remote s3client.Retention) 
 	if !longer && !stricter {
 		return nil
 	}
-	if remote.Until.After(own.Until) {
+	if remote.Until.After(own.Until) { // only the mode changes, and the target keeps its later date
 		own.Until = remote.Until
 	}
+	// A change from GOVERNANCE to COMPLIANCE needs the header that bypasses governance.
 	needsBypass := stricter && remote.Mode == "GOVERNANCE"
 	return v.remote.SetRetention(ctx, v.Version, own, needsBypass)
 }
 
-// sendLegalHold sets the legal hold at the target. During a scan of existing objects, it fails instead
-// if the target has a different explicit value.
+// sendLegalHold sets the legal hold at the target. remote is the present value there: "ON", "OFF", or "" if it was
+// never set. During a scan of existing objects, sendLegalHold fails rather than replace a value, which may be the newer
+// one.
 func (v *version) sendLegalHold(ctx context.Context, remote string) error {
 	switch {
 	case v.LegalHold == remote, v.LegalHold == "":

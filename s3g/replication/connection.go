@@ -30,9 +30,9 @@ type sender struct {
 	remote *s3client.Client // nil until om has told the secret
 	large  chan struct{}
 
-	probing  ticks.Mutex
-	answered time.Time // the target has answered a probe that began then; needs probing
-	missed   time.Time // when the last probe has failed; needs probing
+	probing         ticks.Mutex
+	lastGoodProbe   time.Time // the target has answered a probe that began then; needs probing
+	lastFailedProbe time.Time // when the last probe has failed; needs probing
 
 	omTrouble, targetTrouble trouble
 }
@@ -45,6 +45,8 @@ type outage struct {
 	since  time.Time
 }
 
+// set records err as the reason why nothing can be sent; nil ends the outage. An outage keeps its start time when its
+// reason changes.
 func (t *trouble) set(err error) {
 	if err == nil {
 		t.Store(nil)
@@ -85,7 +87,7 @@ func (s *sender) follow(t *client.Target) (err error) {
 		s.large = make(chan struct{}, maxLarge)
 		if s.remote, err = connect(t.TargetAddress, s.Authorities, s.Transport); err == nil {
 			s.remote.Replicates = true
-			s.remote.Guard = s.lease.Err
+			s.remote.Guard = s.lease.Err // no request is sent once the lease has ended
 		}
 	}
 	s.target.Store(t)
@@ -138,30 +140,31 @@ func isFinalStatus(status int) bool {
 // awaitTarget is called after a failed request, and blocks until the target answers a probe. It reports
 // whether any probe has failed since the request began. Concurrent callers share the probes.
 func (s *sender) awaitTarget(ctx context.Context, began time.Time, cause error) (wasAway bool) {
-	failed := time.Now()
+	failedAt := time.Now()
 	if s.probing.LockContext(ctx) != nil {
 		return false
 	}
 	defer s.probing.Unlock()
 	backoff := ticks.Backoff{First: 250 * time.Millisecond, Longest: longestPause}
-	for !s.answered.After(failed) {
+	// While this caller waited for the lock, the probe of another caller may have succeeded already.
+	for !s.lastGoodProbe.After(failedAt) {
 		asked := time.Now()
 		err := s.probe(ctx, http.MethodHead, nil)
 		if err == nil {
-			s.answered = asked
+			s.lastGoodProbe = asked
 			s.targetTrouble.set(nil)
 			break
 		}
 		if s3client.Status(err) != 0 && s3client.Status(err) == s3client.Status(cause) {
 			err = cause // the response to HEAD has no explanation
 		}
-		s.missed = time.Now()
+		s.lastFailedProbe = time.Now()
 		s.targetTrouble.set(err)
 		if !ticks.Sleep(ctx, backoff.Next()) {
 			return false
 		}
 	}
-	return !s.missed.Before(began)
+	return !s.lastFailedProbe.Before(began)
 }
 
 // watchTarget probes the target until ctx ends, so that an outage is noticed even if there is nothing to send.
@@ -172,10 +175,11 @@ func (s *sender) watchTarget(ctx context.Context) {
 		if err == nil || ctx.Err() != nil {
 			continue
 		}
-		if s3client.Status(err) != 0 { // only the response to a GET has an explanation
+		// The target has answered with an error, but a response to HEAD has no body. A GET brings the explanation.
+		if s3client.Status(err) != 0 {
 			err = s.probe(ctx, http.MethodGet, url.Values{"max-keys": {"1"}})
 		}
-		s.awaitTarget(ctx, began, err)
+		s.awaitTarget(ctx, began, err) // records the outage, and returns when it is over
 	}
 }
 
@@ -187,7 +191,8 @@ func (s *sender) probe(ctx context.Context, method string, query url.Values) err
 	return err
 }
 
-// reserveBuffers waits until n bytes of an object may be read.
+// reserveBuffers waits until n bytes of an object may be read. Large reads need buffers, so each takes a slot in
+// s.large until release is called. Small ones never wait.
 func (s *sender) reserveBuffers(ctx context.Context, n int64) (release func(), _ error) {
 	if n <= smallBody {
 		return func() {}, nil

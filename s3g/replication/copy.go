@@ -54,11 +54,11 @@ func (v *version) copy(ctx context.Context) error {
 	if v.stored.Encryption != nil && v.stored.Encryption.Kind == sse.KindCustomer {
 		return refusal("it is encrypted with a key of the client (SSE-C), which this store does not have")
 	}
-	own, err := v.stored.Parts.All(ctx)
+	storedParts, err := v.stored.Parts.All(ctx)
 	if err != nil {
 		return err
 	}
-	parts := v.parts(own)
+	parts := v.parts(storedParts) // none if a single PUT will do
 	v.Checksum = v.checksumFor(parts)
 	if len(parts) > 0 {
 		return v.copyInAcceptedParts(ctx, parts)
@@ -71,10 +71,11 @@ func (v *version) copy(ctx context.Context) error {
 
 // parts returns the parts in which the version is sent, none for a single PUT. The original parts are used
 // if possible, so that the copy gets the same ETag. Parts that were appended can be too small for that.
-func (v *version) parts(own []client.Part) []client.Part {
+func (v *version) parts(stored []client.Part) []client.Part {
 	small := func(p client.Part) bool { return p.Size < minPart }
-	if n := len(own); n > 0 && !slices.ContainsFunc(own[:n-1], small) {
-		return own
+	// S3 allows only the last part to be smaller than minPart.
+	if n := len(stored); n > 0 && !slices.ContainsFunc(stored[:n-1], small) {
+		return stored
 	}
 	if v.Size > maxPut {
 		return v.equalParts(maxPut)
@@ -99,6 +100,7 @@ func (v *version) copyInAcceptedParts(ctx context.Context, parts []client.Part) 
 	}
 	bySize := func(a, b client.Part) int { return cmp.Compare(a.Size, b.Size) }
 	equal := v.equalParts(slices.MaxFunc(parts, bySize).Size)
+	// If the parts were equal already, their sizes are not the reason for the refusal.
 	if len(equal) == 0 || slices.CompareFunc(parts, equal, bySize) == 0 {
 		return err
 	}
@@ -111,13 +113,13 @@ func (v *version) copyInAcceptedParts(ctx context.Context, parts []client.Part) 
 func (v *version) checksumFor(parts []client.Part) s3client.Checksum {
 	for _, c := range v.stored.Checksums {
 		sum := s3client.Checksum{Algorithm: c.Algorithm, Value: c.Value, Composite: c.Type != request.FullObject}
-		usable := !sum.Composite
+		usable := !sum.Composite // a single PUT can only have a checksum of the whole content
 		if len(parts) > 0 {
 			minioKnowsIt := slices.Contains([]string{"CRC32", "CRC32C", "SHA1", "SHA256"}, c.Algorithm)
 			lacksIt := func(p client.Part) bool { return checksumOf(p, c.Algorithm).Value == "" }
 			usable = minioKnowsIt && !slices.ContainsFunc(parts, lacksIt)
 		}
-		if usable && v.ID != "" {
+		if usable && v.ID != "" { // only a target that receives versions gets ids
 			return sum
 		}
 	}
@@ -140,6 +142,7 @@ func (v *version) md5(etag string, foreign bool) string {
 	return etag
 }
 
+// copyParts sends the version as a multipart upload with these parts, and aborts the upload if that fails.
 func (v *version) copyParts(ctx context.Context, parts []client.Part) error {
 	upload, err := v.remote.Begin(ctx, v.Version)
 	if err != nil {
@@ -161,7 +164,9 @@ func (v *version) copyParts(ctx context.Context, parts []client.Part) error {
 	if err != nil {
 		upload.Abort(ctx)
 	}
-	if minio.ToErrorResponse(err).Code == "NoSuchUpload" { // perhaps a response was lost, so it is no refusal
+	// The upload may be gone because it was completed and the response was lost. The status 404 would count as a final
+	// refusal, whereas a plain error lets the change be tried again.
+	if minio.ToErrorResponse(err).Code == "NoSuchUpload" {
 		return errors.New("the target has lost the upload")
 	}
 	return err
@@ -184,7 +189,8 @@ func (v *version) read(ctx context.Context, offset, n int64, use func(io.Reader)
 		return err
 	}
 	b := &body{lease: v.lease, content: content}
-	defer b.end(cancel)
+	defer b.end(cancel) // interrupts a Read that is in progress, and closes content
+	// Unreadable content fails here, before a request to the target begins.
 	if err := content.Ready(); err != nil {
 		return err
 	}
@@ -200,10 +206,12 @@ type body struct {
 	content io.ReadCloser // nil after end
 }
 
+// Read reads the content, and fails once the lease has expired. A gateway that was frozen must not finish copying a
+// version that another gateway has since deleted at the target.
 func (b *body) Read(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.content == nil {
+	if b.content == nil { // the request is over, but the HTTP transport may still read
 		return 0, io.ErrClosedPipe
 	}
 	n, err := b.content.Read(p)

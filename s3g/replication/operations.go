@@ -59,7 +59,8 @@ func (s Operations) PutBucketReplication(w http.ResponseWriter, r *request.Reque
 
 // DeleteBucketReplication handles DELETE ?replication. The targets stay registered.
 func (s Operations) DeleteBucketReplication(w http.ResponseWriter, r *request.Request, _ client.Bucket) error {
-	b, err := s.Store.GetBucket(r.Context(), r.BucketRef(), "")
+	b, err := s.Store.GetBucket(r.Context(), r.BucketRef(), anyOwner)
+	// Without a replication document, there is nothing to delete. Setting no document and no rules deletes both.
 	if err == nil && b.Documents[client.DocumentReplication] != 0 {
 		err = s.Store.SetReplicationRules(r.Context(), r.BucketRef(), nil, nil, b.Owner)
 	}
@@ -111,6 +112,7 @@ func (s Operations) Resync(w http.ResponseWriter, r *request.Request, _ client.B
 		return err
 	}
 	begins := r.Method == http.MethodPut
+	// A resync needs exactly one target. A request for the status without an ARN is about all targets.
 	if arn := r.Query.Get("arn"); arn != "" || begins {
 		t, err := Find(targets, arn)
 		if err != nil {
@@ -127,13 +129,14 @@ func (s Operations) Resync(w http.ResponseWriter, r *request.Request, _ client.B
 	var out minio.ResyncTargetsInfo
 	for _, t := range targets {
 		state := "Completed"
-		behind := !t.Oldest.IsZero() && !t.Oldest.After(t.ScanEnded) // changes from the scan are still unsent
+		// t.Oldest is the time of the oldest unsent change. If that is not after the scan, the resync is incomplete.
+		behind := !t.Oldest.IsZero() && !t.Oldest.After(t.ScanEnded)
 		switch {
 		case t.Scanning, behind && t.Waiting > 0:
 			state = "Ongoing"
 		case t.ScanEnded.IsZero() || t.WhyUnverified != "":
 			continue // there was no resync, or its result no longer holds
-		case behind:
+		case behind: // no change waits, so the unsent ones have failed
 			state = "Failed"
 		}
 		out.Targets = append(out.Targets, minio.ResyncTarget{Arn: ARN(t), ResetID: r.Query.Get("reset-id"),
@@ -158,6 +161,7 @@ func (s Operations) ListTargets(w http.ResponseWriter, r *request.Request, _ cli
 
 // ChangeTargets handles the console's POST ?ozone-targets, which adds a target with a rule, or removes one.
 func (s Operations) ChangeTargets(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
+	// The route has checked the permission to change targets. This operation also changes the bucket's rules.
 	if err := s.Access.Allow(r, on, "s3:PutReplicationConfiguration", r.KeyRef()); err != nil {
 		return err
 	}

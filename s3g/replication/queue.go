@@ -35,7 +35,7 @@ type queue struct {
 	mu      sync.Mutex
 	byKey   map[string]*keyChanges // a key is in it while it has a goroutine
 	results []client.Unsent
-	done    []*cursor // where each result came from
+	origins []*cursor // where each result came from
 }
 
 // keyChanges are the changes of one key that wait for their turn.
@@ -60,7 +60,8 @@ type cursor struct {
 // errTargetChanged stops a queue. The next queue uses the new address, or drops the changes.
 var errTargetChanged = errors.New("the target has changed")
 
-// run works until ctx ends, or the target changes.
+// run sends the changes of the target until ctx ends, or the target's settings change. ctx is the lease. run polls om
+// often while there is work, and less often after an error or a quiet period.
 func (q *queue) run(ctx context.Context) error {
 	q.lease = ctx
 	q.slots = make(chan struct{}, q.Memory.Replications())
@@ -81,7 +82,7 @@ func (q *queue) run(ctx context.Context) error {
 			pause = idlePause
 		case more:
 			pause = 0
-		case q.waiting.held+q.failed.held > 0:
+		case q.waiting.held+q.failed.held > 0: // changes are being sent
 			lastWork = time.Now()
 		case time.Since(lastWork) > retryEvery:
 			pause = idlePause
@@ -95,6 +96,7 @@ func (q *queue) run(ctx context.Context) error {
 // step reports results and fetches changes. It returns true if there is more to do at once.
 func (q *queue) step(ctx context.Context) (more bool, err error) {
 	t := q.target.Load()
+	// held counts the changes that this gateway has fetched and not finished; t.Waiting, all that wait in om.
 	hasCapacity := q.waiting.held < maxHeld
 	smallBacklog := hasCapacity && t.Waiting < maxHeld
 	scan := t.Scanning && smallBacklog // each step of the scan adds to the backlog
@@ -111,24 +113,28 @@ func (q *queue) step(ctx context.Context) (more bool, err error) {
 	}
 	caughtUp := n == 0 && q.waiting.held == 0
 	if caughtUp && q.target.Load().Waiting > 0 {
-		// The changes are before the cursor, so om has gone back to an older state. Start from the beginning.
+		// om has waiting changes, but none after the cursor. So om has gone back to an older state, and the fetching
+		// starts from the beginning.
 		q.waiting.after = nil
 	}
 	retried, err := q.retry(ctx)
 	moreToFinish := more || scan
-	moreToFetch := n == page || retried == page
+	moreToFetch := n == page || retried == page // a full page may not be the last
 	return moreToFinish || moreToFetch, err
 }
 
-// retry fetches the failed changes again, a page at a time, so that they do not hold up the others.
+// retry fetches the failed changes again, a page at a time, so that they do not hold up the others. It returns their
+// number.
 func (q *queue) retry(ctx context.Context) (n int, err error) {
 	t := q.target.Load()
+	// While nothing has failed, the timer restarts, so that a new failure waits a whole interval for its retry.
 	if t.Failed == 0 {
 		q.nextRetry = time.Now().Add(retryEvery)
 		return 0, nil
 	}
-	tooEarly := t.Enabled && time.Now().Before(q.nextRetry) // without an enabled rule, changes are dropped at once
-	if q.failed.held > 0 || tooEarly {
+	// A disabled target need not wait, because its changes are only dropped, and not sent.
+	tooEarly := t.Enabled && time.Now().Before(q.nextRetry)
+	if q.failed.held > 0 || tooEarly { // held: the previous page is still being sent
 		return 0, nil
 	}
 	if n, err = q.fetch(ctx, &q.failed, q.failed.after); err == nil && n < page { // that was the last page
@@ -145,7 +151,7 @@ func (q *queue) fetch(ctx context.Context, from *cursor, after []byte) (int, err
 	if err != nil {
 		return 0, err
 	}
-	isFirst := q.remote == nil
+	isFirst := q.remote == nil // follow connects on its first call
 	if err := q.follow(&t); err != nil {
 		return 0, err
 	}
@@ -157,6 +163,7 @@ func (q *queue) fetch(ctx context.Context, from *cursor, after []byte) (int, err
 	for _, row := range rows {
 		from.after = row.Position
 		from.held++
+		// Each key has one goroutine, so that its changes are sent in order.
 		if _, started := q.byKey[row.Key]; !started {
 			q.byKey[row.Key] = &keyChanges{byVersion: map[string][]client.Unsent{}}
 			q.workers.Go(func() { q.sendKey(ctx, row.Key) })
@@ -169,6 +176,7 @@ func (q *queue) fetch(ctx context.Context, from *cursor, after []byte) (int, err
 // sendKey sends the changes of a key until it has no more.
 func (q *queue) sendKey(ctx context.Context, key string) {
 	for more := true; more; {
+		// q.slots limits how many changes of all keys are sent at the same time.
 		select {
 		case q.slots <- struct{}{}:
 		case <-ctx.Done():
@@ -177,6 +185,7 @@ func (q *queue) sendKey(ctx context.Context, key string) {
 		rows := q.take(key)
 		sent, err := q.sendPatiently(ctx, merge(rows))
 		<-q.slots
+		// An interrupted change gets no result. It stays in om for the next holder of the lease.
 		if ctx.Err() != nil || q.lease.Err() != nil {
 			return
 		}
@@ -202,8 +211,10 @@ func merge(rows []client.Unsent) client.Unsent {
 	for _, row := range rows[1:] {
 		all.Written = all.Written || row.Written
 		all.Removed = all.Removed || row.Removed
+		// Scanned means that only a scan has found the version, unchanged. One real change makes that untrue.
 		all.Scanned = all.Scanned && row.Scanned
 		all.Resync = all.Resync || row.Resync
+		// A change can override the date that the copy gets. The latest such change wins.
 		if !row.Date.IsZero() {
 			all.Date = row.Date
 		}
@@ -211,19 +222,20 @@ func merge(rows []client.Unsent) client.Unsent {
 	return all
 }
 
-// record keeps the result of some changes of a key for om, and reports whether the key has more.
+// record queues the outcome of sending rows, which are changes of one version, for the next report to om. It returns
+// whether other changes of the same key wait for their turn.
 func (q *queue) record(rows []client.Unsent, sent int64, err error) (more bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	rows[0].Bytes = uint64(sent) // the rows were sent as one change, so the bytes count once
 	for _, row := range rows {
-		from := &q.waiting
+		from := &q.waiting   // the list from which the row was fetched
 		if row.Error != "" { // of an earlier attempt
 			from = &q.failed
 		}
 		row.Error = describe(err)
 		q.results = append(q.results, row)
-		q.done = append(q.done, from)
+		q.origins = append(q.origins, from)
 	}
 	key := rows[0].Key
 	more = len(q.byKey[key].turns) > 0
@@ -233,8 +245,8 @@ func (q *queue) record(rows []client.Unsent, sent int64, err error) (more bool) 
 	return more
 }
 
-// finish reports a page of results to om. If scan is set, it calls om even without results, because
-// each call advances the scan of existing objects.
+// finish reports a page of results to om. If scan is set, it calls om even without results, because each call advances
+// the scan of existing objects. more means that another full page of results is ready.
 func (q *queue) finish(ctx context.Context, scan bool) (more bool, err error) {
 	q.mu.Lock()
 	results := q.results[:min(len(q.results), page)]
@@ -247,10 +259,12 @@ func (q *queue) finish(ctx context.Context, scan bool) (more bool, err error) {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for _, from := range q.done[:len(results)] {
+	// Each change came from the list of waiting or of failed changes. held counts what has been fetched from that list
+	// and not reported yet.
+	for _, from := range q.origins[:len(results)] {
 		from.held--
 	}
 	q.results = q.results[len(results):]
-	q.done = q.done[len(results):]
+	q.origins = q.origins[len(results):]
 	return len(q.results) >= page, nil
 }

@@ -26,10 +26,11 @@ const gatewayPatience = 2 * (probeTimeout + findTargetsEvery)
 // testKeyPrefix begins the keys of the uploads that test a target. They are never completed.
 const testKeyPrefix = "replication-test-"
 
-// Register tests a target, finds out whether it can receive versions, and stores it. For id, see client.SetTarget.
+// Register tests a target, finds out whether it can receive versions, and stores it. id names an existing target that
+// gets the new address. With id 0, the target is added, or replaces the one with the same URL and bucket.
 func (s *Service) Register(ctx context.Context, store Store, ref client.BucketRef, id uint64,
 	a client.TargetAddress) (client.Target, error) {
-	source, err := store.GetBucket(ctx, ref, "")
+	source, err := store.GetBucket(ctx, ref, anyOwner)
 	if err != nil {
 		return client.Target{}, err
 	}
@@ -39,10 +40,12 @@ func (s *Service) Register(ctx context.Context, store Store, ref client.BucketRe
 	return store.SetTarget(ctx, ref, id, a)
 }
 
-// Register is Service.Register for a process that is no gateway. om relays the test.
+// Register tests and stores a target, for a process that is no gateway, such as a command. It leaves the test with om,
+// where a gateway picks it up, and polls for the result. id names an existing target that gets the new address, or is
+// 0.
 func Register(ctx context.Context, store Store, ref client.BucketRef, id uint64,
 	a client.TargetAddress) (client.Target, error) {
-	source, err := store.GetBucket(ctx, ref, "")
+	source, err := store.GetBucket(ctx, ref, anyOwner)
 	if err != nil {
 		return client.Target{}, err
 	}
@@ -68,7 +71,7 @@ func unusable(a client.TargetAddress, reason string) error {
 	return ozerr.New(ozerr.InvalidRequest, "%s/%s cannot be a target of this server: %s", a.URL, a.Bucket, reason)
 }
 
-// answerTests tests targets for commands, until ctx ends.
+// answerTests runs the tests of new targets that commands such as "ozone replicate" have left with om, until ctx ends.
 func (s *Service) answerTests(ctx context.Context) {
 	for range ticks.Every(ctx, findTargetsEvery) {
 		pending, _ := s.Store.PendingTargetTests(ctx) // after an error there are none, and the loop asks again
@@ -80,8 +83,9 @@ func (s *Service) answerTests(ctx context.Context) {
 	}
 }
 
+// answer runs one test of a target, and leaves the result with om for the command that has asked for it.
 func (s *Service) answer(ctx context.Context, t client.TargetTest) {
-	source, err := s.Store.GetBucket(ctx, t.Source, "")
+	source, err := s.Store.GetBucket(ctx, t.Source, anyOwner)
 	if err == nil {
 		err = s.test(ctx, source, &t.Address)
 	}
@@ -90,7 +94,7 @@ func (s *Service) answer(ctx context.Context, t client.TargetTest) {
 	}
 	t.Done = true
 	t.Failure = describe(err)
-	_, _ = s.Store.RelayTargetTest(ctx, t) // otherwise the test stays pending
+	_, _ = s.Store.RelayTargetTest(ctx, t) // after an error, the test stays pending and is repeated
 }
 
 // test connects to a target as the sender would, and completes its address.
@@ -101,7 +105,7 @@ func (s *Service) test(ctx context.Context, source client.Bucket, a *client.Targ
 	}
 	defer c.Close()
 	a.URL = c.URL
-	a.Versions = false
+	a.Versions = false // until examine finds that the target can receive versions
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	if err := examine(ctx, s.Store, c, source, a); err != nil {
@@ -112,7 +116,8 @@ func (s *Service) test(ctx context.Context, source client.Bucket, a *client.Targ
 		return err
 	}
 	if slices.ContainsFunc(targets, func(t client.Target) bool { return t.URL == a.URL && t.Bucket == a.Bucket }) {
-		// The target is registered already. Refusing a new access key would also stop the objects that it accepts.
+		// The target is registered already, and may just be getting a new access key. Refusing that key over locks or
+		// encryption would also stop the replication of objects that need neither.
 		return nil
 	}
 	return checkProtections(ctx, c, source, a.Bucket)
@@ -120,6 +125,7 @@ func (s *Service) test(ctx context.Context, source client.Bucket, a *client.Targ
 
 // checkProtections verifies that a bucket accepts objects that are locked and encrypted like those of the source.
 func checkProtections(ctx context.Context, c *s3client.Client, source client.Bucket, bucket string) error {
+	// Beginning and aborting an upload tests the options, and leaves no object behind.
 	try := func(o minio.PutObjectOptions) error {
 		key := testKeyPrefix + rand.Text()
 		upload, err := c.Core.NewMultipartUpload(ctx, bucket, key, o)
@@ -160,18 +166,20 @@ func examine(ctx context.Context, store Store, c *s3client.Client, source client
 	}
 	// If the upload shows up in the source, the address leads back to that very bucket.
 	here := client.KeyRef{BucketRef: source.Ref(), Key: key}
-	_, notHere := store.GetUpload(ctx, client.UploadRef{KeyRef: here, ID: upload})
+	_, lookupErr := store.GetUpload(ctx, client.UploadRef{KeyRef: here, ID: upload})
 	if err := c.Core.AbortMultipartUpload(ctx, a.Bucket, key, upload); err != nil {
 		return err
-	} else if notHere == nil {
+	} else if lookupErr == nil {
 		return errors.New("it is the bucket itself")
 	}
 	// For a missing object, S3 answers 404 only to those who may list the bucket, and 403 to others.
+	// No object has the test key, so a HEAD of it tests the permissions.
 	h, err := c.Send(ctx, s3client.Version{Bucket: a.Bucket, Key: key}.Request(http.MethodHead, ""))
 	if s3client.Status(err) != http.StatusNotFound {
 		return fmt.Errorf("the key must be allowed to list the bucket and to read objects (%v)", err)
 	}
-	// Only stores that support MinIO's replication of versions send this header. Proxies do not change it.
+	// A target receives versions if both buckets are versioned, and its store supports MinIO's replication of versions.
+	// Only such stores send X-Minio-Error-Code, and proxies do not change that header.
 	if source.Versioning != enabled || h.Get("X-Minio-Error-Code") == "" {
 		return nil
 	}

@@ -19,6 +19,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
 
+// anyOwner, as the expected owner in a call to the store, accepts a bucket whoever owns it.
+const anyOwner = ""
+
 // findTargetsEvery is the interval at which a gateway asks for new targets.
 const findTargetsEvery = 2 * time.Second
 
@@ -39,10 +42,12 @@ func (s *Service) Run(ctx context.Context) {
 	workers.Go(func() { s.answerTests(ctx) })
 	running := map[string]context.CancelFunc{}
 	for range ticks.Every(ctx, findTargetsEvery) {
-		targets, err := s.Store.ListTargets(ctx, client.BucketRef{})
-		if err != nil { // the leases decide how long the work goes on
+		targets, err := s.Store.ListTargets(ctx, client.BucketRef{}) // of all buckets
+		// While om does not respond, the goroutines are left alone. They stop sending when their leases expire.
+		if err != nil {
 			continue
 		}
+		// The goroutine of each listed target moves from running to wanted, or is started.
 		wanted := map[string]context.CancelFunc{}
 		for _, t := range targets {
 			wanted[t.Job] = running[t.Job]

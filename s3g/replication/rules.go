@@ -121,6 +121,7 @@ func parseRules(doc []byte, targets []client.Target) (rules []client.Replication
 			return nil, s3err.InvalidRequest.With("Rule Id must be unique.")
 		}
 		t, err := Find(targets, r.Destination.Bucket)
+		// A malformed rule is reported before an unknown target.
 		if err = cmp.Or(r.check(), err); err != nil {
 			return nil, err
 		}
@@ -146,6 +147,7 @@ func (r *rule) check() error {
 		return s3err.NotImplemented.With("A Destination can only have a Bucket and a StorageClass.")
 	case s.Encrypted != nil && !s.Encrypted.on():
 		return s3err.NotImplemented.With("Objects with SSE-KMS are always replicated: leave the element out.")
+	// Trim leaves something only if the class has another character than these.
 	case strings.Trim(d.StorageClass, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") != "" || len(d.StorageClass) > 64:
 		return s3err.MalformedXML.With("The StorageClass is not valid.")
 	}
@@ -192,7 +194,7 @@ func (f *filter) tags() []tag {
 	return all
 }
 
-// forTarget converts the rule to the form that om stores.
+// forTarget converts the rule to the form that om stores. id is that of the target to which the rule sends.
 func (r *rule) forTarget(id uint64) client.ReplicationRule {
 	f := r.Filter
 	if f == nil {
@@ -205,7 +207,7 @@ func (r *rule) forTarget(id uint64) client.ReplicationRule {
 	if prefix == "" && f.And != nil {
 		prefix = f.And.Prefix
 	}
-	// AWS's first form of rules has neither element, and replicates delete markers.
+	// AWS's first form of rules has neither Filter nor DeleteMarkerReplication, and replicates delete markers.
 	isFirstForm := r.Filter == nil && r.Markers == nil
 	out := client.ReplicationRule{
 		Target:         id,

@@ -30,15 +30,16 @@ type version struct {
 // Every request that it sends is safe to repeat, even if the response was lost.
 func (s *sender) send(ctx context.Context, change client.Unsent) (sent int64, err error) {
 	t := s.target.Load()
-	if _, selected := t.Selects(change.Key, nil, true); !selected { // the rules have changed
+	const anyTags = true                                               // the tags have not been read yet
+	if _, selected := t.Selects(change.Key, nil, anyTags); !selected { // the rules have changed
 		return 0, nil
 	}
 	ref := client.KeyRef{BucketRef: t.Source, Key: change.Key, VersionID: change.VersionID}
-	o, err := s.Store.GetObject(ctx, ref, "")
+	o, err := s.Store.GetObject(ctx, ref, anyOwner)
 	// GetObject reports a delete marker as absent, but a target with versions gets a copy of the marker.
 	copiesMarker := o.DeleteMarker && t.Versions
 	absent := storage.Absent(err) && !copiesMarker
-	isOtherBucket := o.Bucket.ID != 0 && o.Bucket.ID != t.SourceID
+	isOtherBucket := o.Bucket.ID != 0 && o.Bucket.ID != t.SourceID // a new bucket has the same name
 	if errors.Is(err, ozerr.BucketNotFound) || isOtherBucket {
 		return 0, nil // the bucket was deleted, and its changes are dropped
 	} else if err != nil && !storage.Absent(err) {
@@ -49,7 +50,9 @@ func (s *sender) send(ctx context.Context, change client.Unsent) (sent int64, er
 	v.Key = change.Key
 	v.ID = versionid.Dashed(change.VersionID)
 	v.Date = cmp.Or(change.Date, o.Modified)
-	if !t.Versions { // if the target has versions of its own, the last request must decide which one is current
+	// A target that gets no version ids may still keep versions of its own, sorted by date. With the present time, the
+	// last request becomes the current version there.
+	if !t.Versions {
 		v.Date = time.Now()
 	}
 	var selected bool
@@ -85,9 +88,9 @@ const errOtherKey = refusal("the target takes this key for another one")
 // checkKey returns errOtherKey if the target silently changes the key, because a request would then replace
 // or delete a different object. MinIO drops a leading slash, and treats the suffix __XLDIR__ as a slash.
 func (v *version) checkKey(ctx context.Context) error {
-	slash := strings.HasPrefix(v.Key, "/")
-	mark := strings.HasSuffix(v.Key, "__XLDIR__")
-	if !slash && !mark {
+	hasLeadingSlash := strings.HasPrefix(v.Key, "/")
+	hasDirSuffix := strings.HasSuffix(v.Key, "__XLDIR__")
+	if !hasLeadingSlash && !hasDirSuffix {
 		return nil
 	}
 	// Beginning an upload changes no object, and the response shows the key as the target has understood it.
@@ -96,11 +99,12 @@ func (v *version) checkKey(ctx context.Context) error {
 		return err
 	}
 	upload.Abort(ctx)
-	if slash && !strings.HasPrefix(upload.Key, "/") {
+	if hasLeadingSlash && !strings.HasPrefix(upload.Key, "/") {
 		return errOtherKey
 	}
-	changesMark := upload.Key != v.Key || strings.HasPrefix(upload.Header.Get("Server"), "MinIO")
-	if mark && changesMark {
+	// MinIO is known to change the suffix, whatever key its response shows.
+	changesSuffix := upload.Key != v.Key || strings.HasPrefix(upload.Header.Get("Server"), "MinIO")
+	if hasDirSuffix && changesSuffix {
 		return errOtherKey
 	}
 	return nil
@@ -115,15 +119,18 @@ func (v *version) sendObject(ctx context.Context, change client.Unsent) (sent in
 		case err != nil:
 			return 0, fmt.Errorf("the target does not say what it has with this key: %w", err)
 		case v.isCopy(remote):
+			// The target has the content, so only tags and locks are sent. A resync also reads the copy, to find
+			// damage.
 			if err := v.sendAttributes(ctx, remote); err != nil || !change.Resync {
 				return 0, err
 			}
 			return v.repairCopy(ctx, remote)
 		case v.HasID():
-			// The version was replaced under the same id at one of the two sites. The target may have
-			// the only genuine copy.
+			// The target has other content under the same version id, so one of the two sites has replaced the version.
+			// Nothing is overwritten, because the target may have the only genuine copy.
 			return 0, errSameID
 		case v.mayBeNewer(remote):
+			// A newer object is never overwritten. If it has the same content, it counts as the copy.
 			if err := v.compareContent(ctx, remote); err != nil {
 				return 0, err
 			}
@@ -158,7 +165,8 @@ func (v *version) repairCopy(ctx context.Context, remote s3client.Version) (sent
 	if err := v.copy(ctx); err != nil {
 		return 0, fmt.Errorf("%w, and it was not replaced: %s", damage, s3client.Describe(err))
 	}
-	return v.Size, v.readCopy(ctx, v.remote, remote, parts) // the target may have kept its own version
+	// The copy is read once more, because the target may have answered with success and kept the damaged version.
+	return v.Size, v.readCopy(ctx, v.remote, remote, parts)
 }
 
 // addMarker adds the delete marker unless the target has it. MinIO removes a marker that it gets a second time.
@@ -168,7 +176,7 @@ func (v *version) addMarker(ctx context.Context) error {
 		return v.remote.PutMarker(ctx, v.Version)
 	case err == nil && !remote.Marker:
 		return refusal("at the target, an object has the id of this delete marker")
-	default:
+	default: // the target has the marker already, or the HEAD has failed
 		return err
 	}
 }

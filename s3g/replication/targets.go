@@ -35,13 +35,15 @@ const probeTimeout = 20 * time.Second
 
 // connect returns a client of a target. transport nil means the network.
 func connect(a client.TargetAddress, trusted *x509.CertPool, transport http.RoundTripper) (*s3client.Client, error) {
+	// a.Path says whether URLs have the bucket in the path ("on") or in the host name ("off").
 	lookup, ok := map[string]minio.BucketLookupType{"on": minio.BucketLookupPath, "off": minio.BucketLookupDNS}[a.Path]
 	if !ok {
 		lookup = minio.BucketLookupAuto
 	}
 	c, err := s3client.New(s3client.Endpoint{URL: a.URL, AccessKey: a.AccessKey, SecretKey: a.Secret, Region: a.Region,
 		Authorities: trusted, Transport: transport}, lookup, maxRequests)
-	if err == nil { // an administrator has chosen this address, and no other
+	// Redirects are not followed, because an administrator has chosen this address and no other.
+	if err == nil {
 		c.HTTP.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	}
 	return c, err
@@ -68,6 +70,7 @@ func AddRule(ctx context.Context, store Store, t client.Target, o RuleOptions) e
 			Markers:     toggleOf(!o.KeepsDeleted), Deletes: toggleOf(!o.KeepsDeleted && !o.KeepsVersions),
 			Existing: toggleOf(true), Selection: &selection{ReplicaChanges: toggleOf(true)},
 		}
+		// The new rule gets the highest priority.
 		for _, other := range rules {
 			r.Priority = max(r.Priority, other.Priority+1)
 		}
@@ -86,7 +89,7 @@ func Remove(ctx context.Context, store Store, t client.Target) error {
 
 // readRules returns the rules of a bucket, if it has any. They name their targets in MinIO's form.
 func readRules(ctx context.Context, store Store, ref client.BucketRef) (c Configuration, _ error) {
-	doc, err := store.GetBucketDocument(ctx, ref, client.DocumentReplication, "")
+	doc, err := store.GetBucketDocument(ctx, ref, client.DocumentReplication, anyOwner)
 	if err == nil {
 		err = s3xml.Unmarshal(doc.Content, &c)
 	} else if errors.Is(err, ozerr.DocumentNotFound) {
@@ -106,7 +109,8 @@ func readRules(ctx context.Context, store Store, ref client.BucketRef) (c Config
 	return c, err
 }
 
-// editRules changes the document with the rules of the bucket of a target.
+// editRules replaces the replication rules of t's source bucket with the result of edit. edit gets the rules of all
+// targets, and a predicate that tells which of them send to t.
 func editRules(ctx context.Context, store Store, t client.Target,
 	edit func(rules []rule, ofTarget func(rule) bool) []rule) error {
 	c, err := readRules(ctx, store, t.Source)
@@ -116,10 +120,10 @@ func editRules(ctx context.Context, store Store, t client.Target,
 	ofTarget := func(r rule) bool { return r.Destination.Bucket == ARN(t) }
 	c.Rules = edit(c.Rules, ofTarget)
 	if len(c.Rules) == 0 { // a document needs at least one rule, so it is removed
-		return store.SetReplicationRules(ctx, t.Source, nil, nil, "")
+		return store.SetReplicationRules(ctx, t.Source, nil, nil, anyOwner)
 	}
 	content, err := xml.Marshal(c)
-	return cmp.Or(err, setRules(ctx, store, t.Source, content, ""))
+	return cmp.Or(err, setRules(ctx, store, t.Source, content, anyOwner))
 }
 
 // setRules replaces the rules of a bucket by those in a document.
@@ -177,10 +181,10 @@ func Gets(t client.Target) string {
 // The sequence stops after an error.
 func Backlog(ctx context.Context, store Store, t client.Target, waiting bool) iter.Seq2[client.Unsent, error] {
 	return func(yield func(client.Unsent, error) bool) {
-		failed := true // which of om's two lists is being read
+		readingFailed := true // which of om's two lists is being read
 		var after []byte
 		for {
-			_, rows, err := store.ListUnsent(ctx, &t, failed, after)
+			_, rows, err := store.ListUnsent(ctx, &t, readingFailed, after)
 			if err != nil {
 				yield(client.Unsent{}, err)
 				return
@@ -194,10 +198,11 @@ func Backlog(ctx context.Context, store Store, t client.Target, waiting bool) it
 			if len(rows) >= page {
 				continue
 			}
-			if !failed || !waiting {
+			// This list has ended. After the failed changes come the waiting ones, if the caller wants them.
+			if !readingFailed || !waiting {
 				return
 			}
-			failed = false
+			readingFailed = false
 			after = nil
 		}
 	}
@@ -214,6 +219,7 @@ func CheckSender(ctx context.Context, store Store, t client.Target) error {
 		switch {
 		case err != nil || t.Trouble == "":
 			return err
+		// longestPause is the longest time between two of the gateway's probes of the target.
 		case time.Since(began) > 2*longestPause:
 			return ozerr.New(ozerr.Unavailable, "the server can send nothing to %s/%s: %s", t.URL, t.Bucket, t.Trouble)
 		case !ticks.Sleep(ctx, idlePause):

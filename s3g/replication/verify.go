@@ -41,12 +41,14 @@ type verifier struct {
 	reading   ticks.Mutex // held while content of the source is read, which needs large buffers
 }
 
-// Verify returns an error if the target is not what its rules make of the source. It lists both buckets, reads each
-// version at the target, and changes nothing. Call it when no change waits; the target must have its secret.
-// Later changes may be under way in either direction, so a difference counts only if it lasts for patience.
+// Verify returns an error unless the target has exactly what its rules replicate from the source. It lists both
+// buckets, reads each version at the target, and changes nothing. Call it when no change waits to be sent. t must
+// include the secret key. Clients may write to either bucket meanwhile, so a difference counts only if it lasts for the
+// duration patience.
 func Verify(ctx context.Context, source Source, t client.Target, trusted *x509.CertPool, patience time.Duration) error {
 	v := &verifier{source: source, target: t, patience: patience, lifecycle: &expiration.Config{}}
-	doc, err := source.GetBucketDocument(ctx, t.Source, client.DocumentLifecycle, "")
+	// Deletions by lifecycle rules are not replicated, so the rules are needed to excuse some differences.
+	doc, err := source.GetBucketDocument(ctx, t.Source, client.DocumentLifecycle, anyOwner)
 	if err == nil {
 		v.lifecycle, err = expiration.Decode(doc.Content)
 	}
@@ -92,7 +94,9 @@ func (v *verifier) walkTarget(ctx context.Context) error {
 			return fmt.Errorf("the target cannot be listed: %s", s3client.Describe(o.Err))
 		}
 		listed := s3client.Version{Key: o.Key, Size: o.Size, Date: o.LastModified, Marker: o.IsDeleteMarker}
-		if !v.mayHaveExpired(listed, !v.target.Versions) {
+		asCurrent := !v.target.Versions // a target without versions has only current objects
+		// Deletions by lifecycle rules are not replicated, so the target may keep a version that has expired here.
+		if !v.mayHaveExpired(listed, asCurrent) {
 			v.start(ctx, v.checkSurplus, o.Key, o.VersionID)
 		}
 	}
@@ -108,6 +112,7 @@ func (v *verifier) start(ctx context.Context, check func(context.Context, client
 	v.checks.Go(func() error {
 		for began := time.Now(); ; {
 			err := check(ctx, ref)
+			// A version that has changed since Verify began may rightly differ at the target.
 			if err == nil || v.changedSince(ctx, ref) {
 				return nil
 			}
@@ -121,14 +126,15 @@ func (v *verifier) start(ctx context.Context, check func(context.Context, client
 // changedSince reports whether a change of a version is known to wait for the target. None waited when Verify began.
 // The replication status of the version cannot tell, because it stands for all targets.
 func (v *verifier) changedSince(ctx context.Context, ref client.KeyRef) bool {
+	const wantFailed = false // the list of waiting changes
 	for after := []byte(nil); ; {
-		_, changes, err := v.source.ListUnsent(ctx, &v.target, false, after)
+		_, changes, err := v.source.ListUnsent(ctx, &v.target, wantFailed, after)
 		if err != nil || len(changes) == 0 {
 			return false
 		}
 		for _, change := range changes {
 			sameVersion := change.Key == ref.Key && change.VersionID == ref.VersionID
-			if sameVersion && !change.Scanned {
+			if sameVersion && !change.Scanned { // a scan also lists versions that have not changed
 				return true
 			}
 			after = change.Position

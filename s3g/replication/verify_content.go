@@ -26,8 +26,9 @@ var errDamaged = errors.New("the target has the object, but cannot return its co
 
 // checkContent returns an error unless the object at the target has the content and the metadata of a version.
 func (v *verifier) checkContent(ctx context.Context, ours *version, remote s3client.Version) error {
+	// A version id identifies the object at the target. Without an id, the metadata must match instead.
 	sameIDOrMetadata := remote.HasID() || ours.sameMetadata(remote)
-	if !ours.sameForm(remote) || !sameIDOrMetadata {
+	if !ours.sameSizeAndEncryption(remote) || !sameIDOrMetadata {
 		return ours.difference(remote)
 	}
 	parts, err := ours.knownSums(ctx)
@@ -47,7 +48,8 @@ func (v *verifier) checkContent(ctx context.Context, ours *version, remote s3cli
 	return err
 }
 
-// readCopy reads all of an object at the target, and compares the parts that have an MD5 sum as their ETag.
+// readCopy reads all of an object at the target, and compares each part with the MD5 sum in its ETag, if it has one.
+// The error is errDamaged if the target cannot deliver the bytes that it claims to have.
 func (v *version) readCopy(ctx context.Context, target *s3client.Client, remote s3client.Version,
 	parts []client.Part) error {
 	if v.Size == 0 {
@@ -71,9 +73,9 @@ func (v *version) readCopy(ctx context.Context, target *s3client.Client, remote 
 			return fmt.Errorf("%w (%v)", errDamaged, err)
 		case part.ETag == "" || sum == part.ETag:
 			continue
-		case remote.ETag == v.ETag:
+		case remote.ETag == v.ETag: // the target claims to have our content
 			return fmt.Errorf("%w (the bytes do not match the ETag)", errDamaged)
-		default:
+		default: // the target has another object with this key
 			return v.difference(remote)
 		}
 	}
@@ -99,6 +101,7 @@ func (v *version) knownSums(ctx context.Context) ([]client.Part, error) {
 		parts = []client.Part{{Size: v.Size, ETag: v.ETag, ForeignETag: v.stored.ForeignETag}}
 	}
 	for i, part := range parts {
+		// v.md5 returns "" for the ETags of imported or encrypted content that may not be MD5 sums.
 		if len(v.md5(part.ETag, part.ForeignETag)) != hex.EncodedLen(md5.Size) {
 			parts[i].ETag = ""
 		}
@@ -106,7 +109,8 @@ func (v *version) knownSums(ctx context.Context) ([]client.Part, error) {
 	return parts, nil
 }
 
-// completeSums fills in the sums that knownSums has left out.
+// completeSums gives each part without an ETag the MD5 sum of its bytes as the ETag. It reads those bytes at the
+// source.
 func (v *verifier) completeSums(ctx context.Context, ours *version, parts []client.Part) (err error) {
 	var offset int64
 	for i, part := range parts {
@@ -122,10 +126,10 @@ func (v *verifier) completeSums(ctx context.Context, ours *version, parts []clie
 
 // sumAtSource reads n bytes of a version, and returns their MD5 sum.
 func (v *verifier) sumAtSource(ctx context.Context, ours *version, offset, n int64) (string, error) {
-	if ours.stored.Encryption != nil {
+	if ours.stored.Encryption != nil { // the verifying command cannot decrypt
 		return "", errIncomparable
 	}
-	v.reading.Lock()
+	v.reading.Lock() // one read at a time, because each needs large buffers
 	defer v.reading.Unlock()
 	content := v.source.ReadObject(ctx, ours.stored, offset, n)
 	defer content.Close()

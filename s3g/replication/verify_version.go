@@ -51,7 +51,7 @@ func (v *verifier) checkCopy(ctx context.Context, ref client.KeyRef) error {
 			return err
 		}
 	}
-	mayBeCurrent := o.Latest || o.DeleteMarker
+	mayBeCurrent := o.Latest || o.DeleteMarker // om does not say whether a marker is the newest version
 	if v.target.Versions && mayBeCurrent {
 		return v.checkCurrent(ctx, ref, o.DeleteMarker)
 	}
@@ -67,15 +67,16 @@ func (v *verifier) mayBeLifecycleMarker(key string, o *client.Object) bool {
 	return v.mayHaveExpired(hidden, true)
 }
 
-// checkAttributes compares the tags and the locks.
+// checkAttributes returns errAttributes if the copy at the target has other tags than our version, or a weaker lock. A
+// stronger lock at the target is accepted.
 func (v *verifier) checkAttributes(ctx context.Context, ours, remote s3client.Version) (err error) {
 	if len(ours.Tags) > 0 || remote.Tagged {
 		if remote.Tags, err = v.remote.ReadTags(ctx, remote); err != nil {
 			return unanswered(err)
 		}
 	}
-	retention := ours.Retention.At(time.Now())
-	endsEarlier := retention.Until.Sub(remote.Retention.Until) >= time.Second
+	retention := ours.Retention.At(time.Now())                                // zero if it has ended, or is about to
+	endsEarlier := retention.Until.Sub(remote.Retention.Until) >= time.Second // the target may drop fractions
 	hasWeakerMode := retention.Mode == "COMPLIANCE" && remote.Retention.Mode != retention.Mode
 	if endsEarlier || hasWeakerMode {
 		return errAttributes
@@ -87,11 +88,14 @@ func (v *verifier) checkAttributes(ctx context.Context, ours, remote s3client.Ve
 	return nil
 }
 
-// checkCurrent returns an error unless a client of the target gets the version, or nothing if it is a delete marker.
+// checkCurrent checks what a request without a version id gets at the target. That must be the version ref or, if ref
+// is a delete marker, no object.
 func (v *verifier) checkCurrent(ctx context.Context, ref client.KeyRef, marker bool) error {
-	if marker { // om does not say whether a marker is the newest version
+	// om does not say whether a marker is the newest version. If the key still has a current object at the source, the
+	// marker is an older one, and there is nothing to check.
+	if marker {
 		current := client.KeyRef{BucketRef: ref.BucketRef, Key: ref.Key}
-		if _, err := v.source.GetObject(ctx, current, ""); !storage.Absent(err) {
+		if _, err := v.source.GetObject(ctx, current, anyOwner); !storage.Absent(err) {
 			return err
 		}
 	}
@@ -103,15 +107,17 @@ func (v *verifier) checkCurrent(ctx context.Context, ref client.KeyRef, marker b
 		return unanswered(err)
 	case marker && absent:
 		return nil
-	case marker:
-		return v.unlessExpired(ctx, key.DescribedBy(h), true, errOtherCurrent)
+	case marker: // the target still shows an object
+		const asCurrent = true
+		return v.unlessExpired(ctx, key.DescribedBy(h), asCurrent, errOtherCurrent)
 	case absent || versionid.Dashed(id) != versionid.Dashed(ref.VersionID):
 		return errOtherCurrent
 	}
 	return nil
 }
 
-// checkSurplus returns an error if only the target has a version, although its rules send deletions.
+// checkSurplus returns errSurplus if the target still has a version that the source no longer has, although the rules
+// replicate such deletions.
 func (v *verifier) checkSurplus(ctx context.Context, ref client.KeyRef) error {
 	ofKeys, ofVersions := v.target.SendsDeletions(ref.Key)
 	getsDeletions := ofKeys
@@ -131,13 +137,16 @@ func (v *verifier) checkSurplus(ctx context.Context, ref client.KeyRef) error {
 	case remote.Marker: // walkTarget has left out the markers that may have expired
 		return errSurplus
 	}
-	return v.unlessExpired(ctx, remote, !v.target.Versions, errSurplus)
+	asCurrent := !v.target.Versions // a target without versions has only current objects
+	return v.unlessExpired(ctx, remote, asCurrent, errSurplus)
 }
 
-// unlessExpired returns difference, unless an object of the target, with its tags, may have expired at the source.
+// unlessExpired returns the error difference, or nil if a lifecycle rule explains it: the rule may have deleted remote
+// at the source, and such deletions are not replicated. current says whether the rules for current versions apply, or
+// those for noncurrent ones.
 func (v *verifier) unlessExpired(ctx context.Context, remote s3client.Version, current bool,
 	difference error) (err error) {
-	if remote.Tagged {
+	if remote.Tagged { // lifecycle rules can filter by tags
 		if remote.Tags, err = v.remote.ReadTags(ctx, remote); err != nil {
 			return unanswered(err)
 		}
@@ -167,7 +176,7 @@ func (v *verifier) mayHaveExpired(remote s3client.Version, current bool) bool {
 
 // atSource looks up a version. A delete marker counts as found only if the target gets versions.
 func (v *verifier) atSource(ctx context.Context, ref client.KeyRef) (_ client.Object, found bool, _ error) {
-	o, err := v.source.GetObject(ctx, ref, "")
+	o, err := v.source.GetObject(ctx, ref, anyOwner)
 	if storage.Absent(err) {
 		return o, o.DeleteMarker && v.target.Versions, nil
 	}
