@@ -17,6 +17,7 @@ func (v Version) SameContent(other Version) bool {
 
 // FixedDifferences names, in lower case, the fixed properties in which a copy is not like the original v. The copy may
 // have a content type, a checksum or an encryption that the original lacks, because its store or bucket adds them.
+// other is the copy. Fixed properties are those that cannot change after a write, such as content headers and metadata.
 func (v Version) FixedDifferences(other Version) (names []string) {
 	all := http.Header{}
 	maps.Copy(all, other.Fixed)
@@ -43,8 +44,10 @@ func meaning(h http.Header, name string) string {
 	if name == "Content-Encoding" { // aws-chunked describes an upload, and only some stores keep it
 		return strings.Trim(strings.ReplaceAll(value, "aws-chunked", ""), ", ")
 	}
+	// Some stores return text that is not ASCII in the form =?UTF-8?B?...?=.
 	if decoded, err := new(mime.WordDecoder).DecodeHeader(value); err == nil {
 		value = decoded
 	}
-	return fmt.Sprint(len(h[name]), value) // an empty value is not a missing one
+	// The number of values is included, so that an empty header differs from a missing one.
+	return fmt.Sprint(len(h[name]), value)
 }

@@ -50,7 +50,7 @@ type Client struct {
 	Guard func() error
 }
 
-// New returns a client that keeps up to so many idle connections.
+// New returns a client of the store at e. connections is how many idle connections it keeps.
 func New(e Endpoint, lookup minio.BucketLookupType, connections int) (*Client, error) {
 	u, err := url.Parse(e.URL)
 	hasHost := err == nil && u.Host != ""
@@ -63,8 +63,9 @@ func New(e Endpoint, lookup minio.BucketLookupType, connections int) (*Client, e
 		TLSClientConfig:     authorities.TLS(e.Authorities),
 		TLSHandshakeTimeout: 10 * time.Second,
 		MaxIdleConnsPerHost: connections,
-		IdleConnTimeout:     stalled / 4,
-		DisableCompression:  true, // objects with Content-Encoding: gzip are copied as they are
+		// An idle connection is closed well before it would fail for making no progress.
+		IdleConnTimeout:    stalled / 4,
+		DisableCompression: true, // objects with Content-Encoding: gzip are copied as they are
 	}
 	if e.Transport != nil {
 		transport = e.Transport
@@ -97,6 +98,7 @@ func dial(ctx context.Context, network, address string) (net.Conn, error) {
 		return nil, err
 	}
 	// A request that was given up must not arrive later, when the network works again.
+	// With a linger time of 0, closing the connection discards what the kernel has not sent yet.
 	if tcp, ok := c.(*net.TCPConn); ok {
 		_ = tcp.SetLinger(0) // fails only if the connection is already broken
 	}
@@ -140,7 +142,7 @@ func (s *Client) Do(ctx context.Context, r Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.Size == 0 {
+	if r.Size == 0 { // with any other body, net/http takes the length 0 for "unknown"
 		r.Body = http.NoBody
 	}
 	req, err := http.NewRequestWithContext(ctx, r.Method, u.String(), r.Body)

@@ -44,11 +44,12 @@ func (s *Client) Begin(ctx context.Context, v Version) (*Upload, error) {
 		return nil, err
 	}
 	u := &Upload{Header: resp.Header, store: s, version: v}
+	// The document in the response has the id of the upload.
 	return u, errors.Join(xml.NewDecoder(io.LimitReader(resp.Body, maxDocument)).Decode(u), resp.Body.Close())
 }
 
-// PutParts sends so many parts, several at a time. For each index, content opens the bytes of that part and passes
-// them to put. It may do so again after an error.
+// PutParts sends count parts, atOnce of them at a time. For each index, the function content opens the bytes of that
+// part and passes them to put. content may call put again after an error.
 func (u *Upload) PutParts(ctx context.Context, count, atOnce int,
 	content func(ctx context.Context, index int, put func(Body) error) error) error {
 	u.Parts = make([]minio.CompletePart, count)
@@ -93,10 +94,12 @@ func (u *Upload) Complete(ctx context.Context, conditions http.Header) error {
 		return err
 	}
 	v := u.version
+	// These options of MinIO's replication ask the store to keep the ETag and the date of the original.
 	o := minio.PutObjectOptions{Internal: minio.AdvancedPutOptions{
 		SourceETag: v.ETag, SourceMTime: v.Date.UTC(), ReplicationRequest: true,
 	}}
 	if u.store.Replicates {
+		// minio-go sends a name that begins with X-Minio- as a plain header, and not as metadata.
 		o.UserMetadata = map[string]string{api.ReplicaHeader: "true"}
 	}
 	if etag := conditions.Get("If-Match"); etag != "" {

@@ -111,6 +111,7 @@ func (v Version) DescribedBy(h http.Header) Version {
 	}
 	v.Size, _ = strconv.ParseInt(h.Get("Content-Length"), 10, 64) // zero if the header is missing
 	v.Date, _ = http.ParseTime(h.Get("Last-Modified"))
+	// Fixed holds the headers that are set when a version is written and never change.
 	for name, values := range h {
 		isFixedHeader := slices.Contains(fixedHeaders, name) && values[0] != ""
 		if strings.HasPrefix(name, "X-Amz-Meta-") || isFixedHeader {
@@ -119,6 +120,7 @@ func (v Version) DescribedBy(h http.Header) Version {
 	}
 	for _, algorithm := range payload.Algorithms() {
 		if value := h.Get(checksumPrefix + algorithm); value != "" {
+			// A checksum that is composed of those of the parts ends with their number, such as "-3".
 			v.Checksum = Checksum{Algorithm: algorithm, Value: value, Composite: strings.Contains(value, "-")}
 		}
 	}
@@ -131,7 +133,8 @@ func (v Version) DescribedBy(h http.Header) Version {
 // Head returns what the store has with the key and the id of v, without its tags.
 func (s *Client) Head(ctx context.Context, v Version) (Version, error) {
 	r := v.Request(http.MethodHead, "")
-	if !s.Replicates { // with SSE-KMS, AWS shows a checksum only to those who may decrypt
+	// Replication does not ask for the checksum: with SSE-KMS, AWS would then demand the permission to decrypt.
+	if !s.Replicates {
 		r.Header.Set("X-Amz-Checksum-Mode", "ENABLED")
 	}
 	h, err := s.Send(ctx, r)

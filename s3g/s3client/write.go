@@ -39,6 +39,8 @@ type Body struct {
 	Checksum Checksum
 }
 
+// addTo makes b the body of r, and adds the digests by which the store can verify it. A composite checksum is left out,
+// because it is computed from the checksums of parts, and not from the bytes.
 func (b Body) addTo(r *Request) {
 	r.Body = b.Reader
 	r.Size = b.Size
@@ -50,12 +52,14 @@ func (b Body) addTo(r *Request) {
 	}
 }
 
-// change returns a request that changes a version or one of its documents.
+// change returns a request that changes a version, or one of its documents, such as "tagging".
 func (s *Client) change(v Version, method, document string) Request {
 	r := v.Request(method, document)
+	// The first header, MinIO's, and the second, ours, keep the store from replicating the change any further.
 	if s.Replicates {
 		r.Header.Set(api.ReplicationHeader, "true")
 		r.Header.Set(api.ReplicaHeader, "true")
+		// Only stores that receive version ids get this header, because others may refuse it.
 		if v.ID != "" {
 			r.Header.Set("X-Amz-Replication-Status", "REPLICA")
 		}
@@ -74,12 +78,13 @@ func (s *Client) dated(v Version, method, document string) Request {
 	return r
 }
 
-// addProperties adds all that a listing does not show to the headers of a write, except for the checksum.
+// addProperties adds the content headers, metadata, storage class, locks and tags of v to the headers of a write.
 func (v Version) addProperties(h http.Header) {
 	maps.Copy(h, v.Fixed)
 	if v.StorageClass != "" {
 		h.Set("X-Amz-Storage-Class", v.StorageClass)
 	}
+	// At leaves out a retention that has ended or is about to, because the store may refuse it.
 	if r := v.Retention.At(time.Now()); r.Mode != "" {
 		h.Set(lockMode, r.Mode)
 		h.Set(lockUntil, r.Until.UTC().Format(time.RFC3339Nano))
@@ -109,7 +114,9 @@ func (s *Client) Put(ctx context.Context, v Version, body Body, conditions http.
 		return err
 	}
 	if v.Encrypted() && h.Get(EncryptionHeader) == "" {
-		v.ID = h.Get("X-Amz-Version-Id") // the id that the store has chosen: a delete marker would only hide the copy
+		// The unencrypted copy is removed by the id that the store has given it. A DELETE without an id might only add
+		// a delete marker.
+		v.ID = h.Get("X-Amz-Version-Id")
 		return errors.Join(errNotEncrypted, s.Remove(ctx, v, nil))
 	}
 	return v.checkID(h.Get("X-Amz-Version-Id"))
