@@ -80,7 +80,8 @@ func findSuffixed(name string) (Key, bool) {
 	return Key{}, false
 }
 
-// known returns the keys of the table and the keys with suffixes that are set, sorted by name.
+// known returns all keys of the table, sorted by name. Keys with suffixes, such as ozone.om.address.SERVICE.NODE, are
+// included if they are set.
 func (c *Config) known() []Key {
 	all := slices.Clone(keys)
 	for name := range c.set {

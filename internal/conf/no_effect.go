@@ -23,6 +23,7 @@ func (c *Config) WithoutEffect(unused func(key string) (why string)) (warnings [
 // missingFeature says which feature that k depends on is off, or returns "".
 func (c *Config) missingFeature(k Key) string {
 	switch {
+	// The description of a key says whether it is only for secure mode.
 	case strings.HasPrefix(k.Doc, "Secure mode:") && !c.Bool("ozone.security.enabled"):
 		return "ozone.security.enabled is false"
 	case k.Name == "mini.s3g.console.address" && !c.Bool("mini.s3g.console.enabled"):
@@ -30,6 +31,7 @@ func (c *Config) missingFeature(k Key) string {
 	case k.Name == "mini.s3g.proxies.headers" && len(c.Strings("mini.s3g.proxies.trusted")) == 0:
 		return "mini.s3g.proxies.trusted is not set"
 	}
+	// Keys with the prefix on the left have an effect only if the key on the right is set.
 	neededByPrefix := map[string]string{
 		"ozone.s3g.https-address": "mini.s3g.tls.cert.file",
 		"mini.s3g.kms.vault.":     "mini.s3g.kms.vault.address",

@@ -52,7 +52,7 @@ func (c *Config) OMs() ([]OM, error) {
 		return []OM{{ID: c.String("ozone.om.node.id"), Address: c.Dial("ozone.om.address")}}, nil
 	}
 	key := "ozone.om.nodes." + service
-	if !c.isSet(key) {
+	if !c.isKnownAndSet(key) {
 		return nil, fmt.Errorf(
 			"%s is not set: it names the metadata servers of service %s, such as om1,om2,om3", key, service)
 	}
@@ -73,9 +73,9 @@ func (c *Config) OMs() ([]OM, error) {
 	return oms, nil
 }
 
-// isSet is like IsSet, but returns false if there is no key with that name. This happens, for
+// isKnownAndSet is like IsSet, but returns false if there is no key with that name. This happens, for
 // example, if the id of an om contains a dot.
-func (c *Config) isSet(name string) bool {
+func (c *Config) isKnownAndSet(name string) bool {
 	_, ok := find(name)
 	return ok && c.IsSet(name)
 }
@@ -84,7 +84,7 @@ func (c *Config) isSet(name string) bool {
 func (c *Config) omNode(service, id string) (OM, error) {
 	suffix := "." + service + "." + id
 	key := "ozone.om.address" + suffix
-	if !c.isSet(key) {
+	if !c.isKnownAndSet(key) {
 		return OM{}, fmt.Errorf("%s is not set", key)
 	}
 	om := OM{ID: id, Address: c.Dial(key)}
@@ -93,7 +93,7 @@ func (c *Config) omNode(service, id string) (OM, error) {
 		return OM{}, fmt.Errorf("%s: %w", key, err)
 	}
 	port := c.Int("ozone.om.ratis.port")
-	if own := "ozone.om.ratis.port" + suffix; c.isSet(own) {
+	if own := "ozone.om.ratis.port" + suffix; c.isKnownAndSet(own) {
 		port = c.Int(own)
 	}
 	om.Raft = net.JoinHostPort(host, strconv.Itoa(port))
@@ -134,14 +134,14 @@ func (c *Config) OwnOM() (own OM, all []OM, err error) {
 
 // OMHTTPKey returns the key with the address of the web pages of the om that this process runs.
 func (c *Config) OMHTTPKey() (string, error) {
-	const all = "ozone.om.http-address"
+	const commonKey = "ozone.om.http-address"
 	service, err := c.Service()
 	if err != nil || service == "" {
-		return all, err
+		return commonKey, err
 	}
-	own := all + "." + service + "." + c.String("ozone.om.node.id")
-	if c.isSet(own) { // it overrides the key for all oms
-		return own, nil
+	ownKey := commonKey + "." + service + "." + c.String("ozone.om.node.id")
+	if c.isKnownAndSet(ownKey) { // it overrides the key for all oms
+		return ownKey, nil
 	}
-	return all, nil
+	return commonKey, nil
 }

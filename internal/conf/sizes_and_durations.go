@@ -19,7 +19,7 @@ func ParseSize(text string) (int64, error) {
 	if power < 0 || number == "" {
 		return 0, errors.New("want a size such as 4096, 512KB, 4MB or 5GB")
 	}
-	shift := 10 * power
+	shift := 10 * power // 1024 is 1<<10
 	// Whole numbers are tried first, because float64 would round large ones.
 	if n, err := strconv.ParseInt(number, 10, 64); err == nil {
 		if n > math.MaxInt64>>shift {

@@ -6,6 +6,7 @@ import "reflect"
 // `conf:"ozone.om.node.id"`. It includes nested structs. settings is a pointer to the struct.
 func (c *Config) Fill(settings any) { c.fill(reflect.ValueOf(settings).Elem()) }
 
+// fill sets each field of the struct v that has a tag conf:"KEY" to the value of that key, also in nested structs.
 func (c *Config) fill(v reflect.Value) {
 	for field, value := range v.Fields() {
 		if key := field.Tag.Get("conf"); key != "" {

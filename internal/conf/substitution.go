@@ -34,6 +34,7 @@ func (c *Config) expand(text string) (string, error) {
 		if at == nil {
 			return text, nil
 		}
+		// at has the offsets of the whole "${name}", and then those of the name, all relative to from.
 		start := from + at[0]
 		end := from + at[1]
 		name := text[from+at[2] : from+at[3]]

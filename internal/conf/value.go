@@ -59,7 +59,8 @@ func (k Key) bounds() (low, high string) {
 	return k.Min, k.Max
 }
 
-// compare compares a parsed value with a bound from the table.
+// compare returns -1, 0 or 1 as the parsed value v is below, at or above bound, a limit from the table of keys. For
+// kinds that are not numbers, it returns 0.
 func (kind Kind) compare(v any, bound string) int {
 	b, err := kind.parse(bound, "")
 	if err != nil {

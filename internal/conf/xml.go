@@ -87,6 +87,7 @@ func parseProperty(d *xml.Decoder, t xml.StartElement) (Property, error) {
 	if err := d.DecodeElement(&x, &t); err != nil {
 		return Property{}, err
 	}
+	// Name and value can be attributes, as in <property name="a" value="b"/>, or child elements, which take precedence.
 	p := Property{Name: x.NameAttr, Value: x.ValueAttr}
 	if x.Name != nil {
 		p.Name = *x.Name
