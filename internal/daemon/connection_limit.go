@@ -30,12 +30,14 @@ func NewConnections(limit int, shed func(conn net.Conn, fresh bool)) *Connection
 	return &Connections{max: limit, shed: shed, open: map[net.Conn]*list.Element{}, idle: list.New()}
 }
 
-// Changed is the function for http.Server.ConnState.
+// Changed is the function for http.Server.ConnState. It tracks which connections are idle, and closes one when a new
+// connection exceeds the limit.
 func (c *Connections) Changed(conn net.Conn, state http.ConnState) {
 	switch state {
 	case http.StateNew:
 		if victim := c.add(conn); victim != nil {
-			c.shed(victim, victim == conn)
+			isNew := victim == conn // no other connection was idle
+			c.shed(victim, isNew)
 			cut(victim)
 		}
 	case http.StateActive:
@@ -59,7 +61,8 @@ func cut(conn net.Conn) {
 	_ = conn.Close() // it is closed even after an error
 }
 
-// add registers a new connection. Above the limit, it returns the connection to close.
+// add registers a new connection. Above the limit, it returns the connection to close. That is the one that has been
+// idle for longest. A new connection counts as idle until its first request has arrived.
 func (c *Connections) add(conn net.Conn) (victim net.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -69,7 +72,7 @@ func (c *Connections) add(conn net.Conn) (victim net.Conn) {
 	}
 	// The list contains at least conn, which is the victim if all others are active.
 	victim = c.idle.Remove(c.idle.Front()).(net.Conn)
-	delete(c.open, victim) // its goroutine will notice
+	delete(c.open, victim) // it stops counting now, before net/http reports it as closed
 	return victim
 }
 
@@ -77,12 +80,12 @@ func (c *Connections) add(conn net.Conn) (victim net.Conn) {
 func (c *Connections) setIdle(conn net.Conn, idle bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	was, known := c.open[conn]
-	if !known { // add has chosen it as a victim
+	idleEntry, known := c.open[conn]
+	if !known { // it is being closed, because there were too many connections
 		return
 	}
-	if was != nil {
-		c.idle.Remove(was)
+	if idleEntry != nil {
+		c.idle.Remove(idleEntry)
 		c.open[conn] = nil
 	}
 	if idle {

@@ -90,6 +90,8 @@ func metricsHandler(registry *prometheus.Registry, secure bool) http.Handler {
 	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError})
 }
 
+// writeConf responds with the XML that conf writes. The page is buffered, so that an error can still be sent as a
+// status.
 func writeConf(w http.ResponseWriter, conf func(io.Writer) error) {
 	var page bytes.Buffer
 	if err := conf(&page); err != nil {

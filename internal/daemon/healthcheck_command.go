@@ -39,6 +39,7 @@ func Watch(ctx context.Context, addr string, period time.Duration) error {
 		if err != nil {
 			return err
 		}
+		// The server sends this header if it was also ready at the previous check.
 		justBecameReady := header.Get(wasReadyHeader) == ""
 		if justBecameReady || !time.Now().Before(end) {
 			return nil

@@ -57,6 +57,8 @@ func (r *repetitions) count(topic string, line []byte) bool {
 		earlier.last = append(earlier.last[:0], line...)
 		return true
 	}
+	// The first line of a topic is written, and begins a period in which its repetitions are only counted. Lines
+	// without a topic are never omitted.
 	if topic != "" && len(r.counted) < maxCounted {
 		r.beginPeriod(topic, firstCount)
 	}
@@ -69,7 +71,8 @@ func (r *repetitions) beginPeriod(topic string, period time.Duration) {
 	time.AfterFunc(period, func() { r.endPeriod(topic, period) })
 }
 
-// endPeriod writes the last omitted line of a topic, with the field "repeated".
+// endPeriod ends a period in which the repetitions of a log line were only counted. It writes the last of them, with
+// their number in the field "repeated".
 func (r *repetitions) endPeriod(topic string, period time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -78,6 +81,7 @@ func (r *repetitions) endPeriod(topic string, period time.Duration) {
 	if omitted.times == 0 { // the topic has gone quiet, so its next line is written at once
 		return
 	}
+	// The fault goes on, so the next period is ten times as long.
 	r.beginPeriod(topic, min(10*period, longestCount))
 	// The line is a JSON object, which is reopened to append a field.
 	fields := bytes.TrimSuffix(omitted.last, []byte("}\n"))

@@ -32,9 +32,9 @@ type Drainer interface {
 	DrainTimeout() time.Duration
 }
 
-// Serve runs a server until ctx is done or the server fails, and then closes it. ctx of open ends
-// with ctx. traces is nil without a collector; name is the process in them. After ctx is done,
-// Serve waits for open, and then for Close, only for mini.stop.timeout each.
+// Serve starts a server with open, runs it until ctx is done or the server fails, and then closes it. name is the name
+// of the process in traces; open gets nil as traces if no collector is configured. Once ctx is done, Serve waits at
+// most mini.stop.timeout for open, and as long again for Close, plus the server's time to drain requests.
 func Serve(ctx context.Context, name string, c *conf.Config, log zerolog.Logger,
 	open func(ctx context.Context, traces trace.TracerProvider) (Service, error)) error {
 	ctx, stop := context.WithCancel(ctx)
@@ -64,9 +64,9 @@ func Serve(ctx context.Context, name string, c *conf.Config, log zerolog.Logger,
 	return errors.Join(failure, finish(ctx, limit, svc.Close))
 }
 
-// finish returns the error of f, or another one if f takes longer than limit after ctx is done. A
-// server with a full disk or without file descriptors retries its writes forever. No acknowledged
-// data is lost, because the log holds it.
+// finish runs f, which starts or closes a server, and returns its error. Once ctx is done, it waits at most for limit,
+// because a server with a full disk or without file descriptors retries its writes forever. Giving up loses no
+// acknowledged data, which is in the server's write-ahead log.
 func finish(ctx context.Context, limit time.Duration, f func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- f() }()
