@@ -28,11 +28,11 @@ func FromConf(c *conf.Config) Budget {
 	}
 	machine, err := memlimit.FromSystem()
 	if err != nil {
-		return Ample
+		return Ample // a fixed budget, because the machine's memory is unknown
 	}
 	cgroup, err := memlimit.FromCgroup()
 	if err != nil {
-		cgroup = machine
+		cgroup = machine // no container limit
 	}
 	return defaultBudget(machine, cgroup, procfs.DefaultMountPoint)
 }

@@ -38,7 +38,8 @@ func (c *Cache[K, V]) Add(key K, value V, bytes int) {
 	entry := sized[V]{value: value, bytes: int64(bytes) + entryOverhead}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.entries.Remove(key) // a replacement would not give the old bytes back
+	// Each removal adds the bytes of its entry to c.free, through a callback. Overwriting an entry would not do that.
+	c.entries.Remove(key)
 	for c.free < entry.bytes && c.entries.Len() > 0 {
 		c.entries.RemoveOldest()
 	}

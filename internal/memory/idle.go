@@ -55,6 +55,7 @@ func (w *idleWatch) shouldRelease(now usage) bool {
 	computed := now.processorTime-w.last.processorTime > idleProcessorTime
 	allocated := now.allocated-w.last.allocated > idleAllocations
 	w.last = now
+	// The heap also holds garbage, so its lowest occupancy since the last release is the estimate of what is needed.
 	w.needed = min(w.needed, now.occupied)
 	if computed || allocated {
 		return false
@@ -72,6 +73,7 @@ func (w *idleWatch) release() {
 	w.needed = w.last.occupied
 }
 
+// currentUsage samples the processor time and the heap of this process.
 func currentUsage() usage {
 	samples := []metrics.Sample{
 		{Name: "/gc/heap/allocs:bytes"},
@@ -82,6 +84,7 @@ func currentUsage() usage {
 	metrics.Read(samples)
 	var times syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &times) // fails only for invalid arguments
+	// "unused" is the gaps between objects. They count as occupied, because only whole free pages can be released.
 	return usage{
 		processorTime: time.Duration(times.Utime.Nano() + times.Stime.Nano()),
 		allocated:     int64(samples[0].Value.Uint64()),

@@ -80,12 +80,14 @@ func (p *Process) Shortage() string {
 		p.Budget>>20, containerMiB, Setting, neededMiB)
 }
 
-// observe updates the needed budget. A peak of the demand does not count, only its lowest value in shortageAfter.
+// observe takes a sample of the bytes that the process needs, and records whether the budget is too small. That is so
+// if the demand stays above the process's share for the duration shortageAfter. The lowest demand in that time counts,
+// so that peaks do not.
 func (p *Process) observe(now time.Time, demand int64) {
 	switch {
 	case demand <= int64(p.Share):
 		p.since = time.Time{}
-		p.need(0)
+		p.need(0) // no shortage
 	case p.since.IsZero(): // the share has just been exceeded
 		p.since = now
 		p.lowest = demand
