@@ -93,7 +93,7 @@ func (r *register) hit(name string) (action, bool) {
 		}
 	}
 	a, armed := r.actions[name]
-	return a, armed && r.hits[name] == a.at
+	return a, armed && r.hits[name] == a.at // an action is for one hit, such as the third
 }
 
 // Hit executes the action of a failpoint if it is due.
