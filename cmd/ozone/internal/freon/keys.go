@@ -13,12 +13,16 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
+// anyOwner, as the expected owner in a call to the store, accepts a bucket whoever owns it.
+const anyOwner = ""
+
 // keyLoad holds the flags of a generator that uses the client.
 type keyLoad struct {
 	loadOptions
 	client.BucketRef
 }
 
+// addFlags adds the common flags, --volume and --bucket. A bucket that is given as s3://NAME needs no volume.
 func (k *keyLoad) addFlags(cmd *cobra.Command) {
 	k.loadOptions.addFlags(cmd)
 	cmd.Flags().StringVarP(&k.Volume, "volume", "v", "vol1", "`volume`, created if it does not exist")
@@ -140,7 +144,7 @@ func putKey(ctx context.Context, c cli.Cluster, ref client.KeyRef, content *load
 
 // verifyKey reads a key, compares its bytes with the pattern of content, and returns its size.
 func verifyKey(ctx context.Context, c cli.Cluster, ref client.KeyRef, content *load.Content) (int64, error) {
-	object, err := c.GetObject(ctx, ref, "")
+	object, err := c.GetObject(ctx, ref, anyOwner)
 	if err != nil {
 		return 0, err
 	}

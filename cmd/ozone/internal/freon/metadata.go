@@ -63,7 +63,7 @@ func newMetadataLoadCommand(s *cli.Session) *cobra.Command {
 func (k *metadataLoad) metadataOperation(name string) func(ctx context.Context, c cli.Cluster, n int64) error {
 	content := load.NewContent(k.size)
 	lookUp := func(ctx context.Context, c cli.Cluster, n int64) error {
-		_, err := c.GetObject(ctx, k.key(n), "")
+		_, err := c.GetObject(ctx, k.key(n), anyOwner)
 		return err
 	}
 	return map[string]func(context.Context, cli.Cluster, int64) error{
@@ -79,7 +79,7 @@ func (k *metadataLoad) metadataOperation(name string) func(ctx context.Context, 
 			return err
 		},
 		"INFO_BUCKET": func(ctx context.Context, c cli.Cluster, _ int64) error {
-			_, err := c.GetBucket(ctx, k.BucketRef, "")
+			_, err := c.GetBucket(ctx, k.BucketRef, anyOwner)
 			return err
 		},
 		"INFO_VOLUME": func(ctx context.Context, c cli.Cluster, _ int64) error {

@@ -119,6 +119,7 @@ func newS3KeyLoadCommand(s *cli.Session) *cobra.Command {
 	return cmd
 }
 
+// putKeys runs s3kg: it creates the bucket if necessary, and writes the keys through the S3 gateway.
 func (o *s3KeyLoad) putKeys(ctx context.Context, s *cli.Session) error {
 	if o.multipart {
 		switch {

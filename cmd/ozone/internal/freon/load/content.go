@@ -63,6 +63,7 @@ type Verifier struct {
 // Write compares p with the next bytes of the body.
 func (v *Verifier) Write(p []byte) (int, error) {
 	for n := 0; n < len(p); {
+		// The body repeats a pattern of period bytes. Each round compares up to the end of the pattern, or of p.
 		want := v.content.pattern[v.at%period:]
 		got := p[n:min(len(p), n+len(want))]
 		if string(got) != string(want[:len(got)]) {

@@ -97,7 +97,7 @@ func bucketOf(d time.Duration) int {
 	// 32 to 63 have a bucket each, and 64 and 65 share the first bucket of the next group.
 	shift := bits.Len64(v) - 1 - subBits
 	group := shift + 1
-	inGroup := int(v>>shift) - subBuckets
+	inGroup := int(v>>shift) - subBuckets // the subtraction removes the highest bit
 	return group*subBuckets + inGroup
 }
 
@@ -106,7 +106,8 @@ func upperBound(bucket int) time.Duration {
 	if bucket < subBuckets {
 		return time.Duration(bucket)
 	}
-	// The inverse of bucketOf.
+	// Group 1 begins at subBuckets, with buckets of width 1. Each further group begins at twice the value, and its
+	// buckets are twice as wide.
 	group := bucket / subBuckets
 	inGroup := bucket % subBuckets
 	startOfNext := uint64(subBuckets+inGroup+1) << (group - 1)
