@@ -71,8 +71,8 @@ func (s *diskStore) findDisk(name string) (disks.Info, error) {
 		`which "ozone admin disk list" shows`, name)
 }
 
-// checkRemovable returns an error unless the store can do without a disk once it has the folder replacement, which may
-// be "". The check comes before any change, so that a refused command can be repeated.
+// checkRemovable returns an error unless the store can do without the disk old. replacement is the folder that is added
+// in the same command, or "". The check comes before any change, so that a refused command can be repeated.
 func (s *diskStore) checkRemovable(ctx context.Context, old disks.Info, replacement string) error {
 	nodes, err := s.c.client.ListNodes(ctx)
 	if err != nil {
@@ -100,14 +100,16 @@ func (s *diskStore) checkRemovable(ctx context.Context, old disks.Info, replacem
 		return err
 	}
 	isNamed := func(path string) bool { return slices.Contains(s.folders(), path) }
-	if !slices.ContainsFunc(staying, isNamed) { // no start would find a label
+	// A start finds added disks only through the label of a disk on the command line, so one of those must stay.
+	if !slices.ContainsFunc(staying, isNamed) {
 		return errLastNamed(old.Path, staying, replacement)
 	}
 	return nil
 }
 
-// errLastNamed refuses to remove the last disk of the command line. A replacement that is named there joins at the
-// start, so the advice names the replacement only if no other disk stays.
+// errLastNamed refuses to remove old, the last disk that the server's command line names, and advises a restart that
+// also names the disks that stay. If only the replacement stays, that restart adds it, and just the removal is left to
+// do.
 func errLastNamed(old string, staying []string, replacement string) error {
 	then := "repeat the command"
 	others := slices.DeleteFunc(staying, func(path string) bool { return path == replacement })

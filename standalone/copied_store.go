@@ -32,19 +32,20 @@ func (c *Cluster) noteCopy(dir string) error {
 	return err
 }
 
-// isolateCopy turns off the backup and the replication if the store is a copy, and has the status say so.
+// isolateCopy turns off the backup and the replication if the store is a copy, and has the status say so. Otherwise a
+// test with the copy would change the backup and the replicas of the original.
 func (c *Cluster) isolateCopy(cfg *gateway.Config) {
-	var notes []string
+	var markerFiles []string
 	for note := range c.copyNotes.Range {
-		notes = append(notes, note.(string))
+		markerFiles = append(markerFiles, note.(string))
 	}
-	if len(notes) == 0 {
+	if len(markerFiles) == 0 {
 		return
 	}
-	slices.Sort(notes)
-	found := problems.Found{Kind: problems.StoreIsACopy, Items: notes}
+	slices.Sort(markerFiles)
+	found := problems.Found{Kind: problems.StoreIsACopy, Items: markerFiles}
 	problem := found.Problem()
-	c.opts.Log.Warn().Strs("files", notes).Msg(problem.Title + ". " + problem.Meaning + " " + problem.Action)
+	c.opts.Log.Warn().Strs("files", markerFiles).Msg(problem.Title + ". " + problem.Meaning + " " + problem.Action)
 	hasBackup := cfg.Backup.To != ""
 	cfg.Backup.To = ""
 	cfg.WithoutReplication = true
@@ -52,7 +53,7 @@ func (c *Cluster) isolateCopy(cfg *gateway.Config) {
 		for ; ctx.Err() == nil; ticks.Sleep(ctx, noticeInterval) { // errors are left to the next round
 			targets, _ := c.client.ListTargets(ctx, client.BucketRef{})
 			if hasBackup || len(targets) > 0 { // otherwise the isolation has turned nothing off
-				_ = c.client.ReportProblems(ctx, "copy in "+notes[0], []problems.Found{found})
+				_ = c.client.ReportProblems(ctx, "copy in "+markerFiles[0], []problems.Found{found})
 			}
 		}
 	})

@@ -34,12 +34,14 @@ func (c *Cluster) datanodeConfig(dir string, i int, own map[string]string) (data
 	cfg.Address = c.freePort()
 	cfg.Leader = c.om
 	cfg.Nodes = c.nodes
+	// The datanodes share the memory. There is one for each disk, or Options.Datanodes in a single folder.
 	cfg.Memory = c.memory.Budget.Datanode(max(len(c.Folders()), c.opts.Datanodes))
 	return cfg, err
 }
 
 // openDatanode starts a datanode, which the servers of this process then call directly. name is for logs and metrics.
 func (c *Cluster) openDatanode(cfg datanode.Config, name string) (*datanode.Server, error) {
+	// If the folder is marked as a copy of a store, the gateway must later turn off backup and replication.
 	if err := c.noteCopy(cfg.Dirs[0]); err != nil {
 		return nil, err
 	}

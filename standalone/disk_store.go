@@ -37,10 +37,10 @@ type diskStore struct {
 	// adapt makes the last changes to the configuration of a datanode.
 	adapt func(*datanode.Config)
 
-	disksMu ticks.Mutex             // held while datanodes or disks change; guards the rest
-	running map[string]*diskServers // by path
-	numbers []string                // paths in the order of their first use, which names their datanodes
-	offered []*disks.Disk           // the read-only disks that tendReadOnly has seen
+	disksMu       ticks.Mutex             // held while datanodes or disks change; guards the rest
+	running       map[string]*diskServers // by path
+	numbers       []string                // paths in the order of their first use, which names their datanodes
+	triedReadOnly []*disks.Disk           // the read-only disks that tendReadOnly has seen
 }
 
 // diskServers are the datanodes of one disk. A disk has one datanode, unless its folder used to be a
@@ -73,6 +73,7 @@ func (s *diskStore) openSet(ctx context.Context, o disks.Options) (err error) {
 	if disk == nil {
 		return ozerr.New(ozerr.Unavailable, "all disks have failed during the start")
 	}
+	// Every disk has the key files, so any working disk can serve as the data directory from which they are read.
 	s.c.opts.DataDir = disk.Path
 	s.reserve = s.c.opts.Conf.Size("hdds.datanode.volume.min.free.space")
 	s.running = map[string]*diskServers{}
@@ -149,13 +150,14 @@ func isClosed(c <-chan struct{}) bool {
 func (s *diskStore) startDatanodes() {
 	for path, r := range s.running {
 		if r.disk.Ended() != nil {
-			r.lose()
+			r.lose() // stops the datanodes, unless the disk is only read-only
 		}
 		if isClosed(r.closed) {
 			delete(s.running, path)
 		}
 	}
 	inUse := s.set.InUse()
+	// Datanodes are numbered in the order of their first start, which should be that of the paths.
 	slices.SortFunc(inUse, func(a, b *disks.Disk) int { return strings.Compare(a.Path, b.Path) })
 	for _, d := range inUse {
 		if s.running[d.Path] == nil {
@@ -167,51 +169,54 @@ func (s *diskStore) startDatanodes() {
 
 // startOn starts the datanodes of a disk in the background.
 func (s *diskStore) startOn(d *disks.Disk, readOnly bool) {
+	// A path keeps its position in this list, so its datanode has the same name in logs after a disk swap.
 	if !slices.Contains(s.numbers, d.Path) {
 		s.numbers = append(s.numbers, d.Path)
 	}
+	// stop ends the datanodes in any case. lose is for a failed disk, and lets them serve reads if it is only
+	// read-only.
 	ctx, stop := context.WithCancel(context.Background())
 	working, lose := context.WithCancel(ctx)
 	r := &diskServers{disk: d, readOnly: readOnly, stop: stop, lose: lose,
 		started: make(chan struct{}), closed: make(chan struct{})}
 	s.running[d.Path] = r
 	name := datanodeName(slices.Index(s.numbers, d.Path) + 1)
-	go s.runDatanodes(ctx, working, r, name) // see stopDatanodes
+	go s.runDatanodes(ctx, working, r, name) // closes r.closed at its end, for which stopDatanodes waits
 }
 
 // runDatanodes runs the datanodes of a disk until the context working is done or, if the disk is read-only,
 // until ctx is done. If a datanode fails, the disk is marked as failed.
-func (s *diskStore) runDatanodes(ctx, working context.Context, r *diskServers, name string) {
+func (s *diskStore) runDatanodes(ctx, working context.Context, servers *diskServers, name string) {
 	// The deferred calls run backwards: report the start, wait until all datanodes have stopped, and report that.
-	defer close(r.closed)
+	defer close(servers.closed)
 	var running sync.WaitGroup
 	defer running.Wait()
-	defer close(r.started)
-	n, err := s.c.countDatanodes(r.disk.Path, 1)
+	defer close(servers.started)
+	n, err := s.c.countDatanodes(servers.disk.Path, 1) // one, unless the folder was once a store with more
 	for i := 1; i <= n && err == nil; i++ {
 		var d *datanode.Server
-		if d, err = s.openDatanode(r, i, name); err != nil {
+		if d, err = s.openDatanode(servers, i, name); err != nil {
 			break
 		}
-		r.nodes = append(r.nodes, d.ID())
+		servers.nodes = append(servers.nodes, d.ID())
 		running.Go(func() {
 			select {
 			case err := <-d.Failed():
-				r.disk.Fail(err)
+				servers.disk.Fail(err)
 			case <-working.Done():
 			}
-			s.serveReads(ctx, r.disk, d) // returns at once unless the disk is read-only
-			if err := s.c.closeDatanode(d); err != nil && r.disk.Ended() == nil {
-				s.c.opts.Log.Error().Err(err).Str("folder", r.disk.Path).Msg("could not close the datanode")
+			s.serveReads(ctx, servers.disk, d) // returns at once unless the disk is read-only
+			if err := s.c.closeDatanode(d); err != nil && servers.disk.Ended() == nil {
+				s.c.opts.Log.Error().Err(err).Str("folder", servers.disk.Path).Msg("could not close the datanode")
 			}
 		})
 	}
 	if err != nil {
-		r.nodes = nil
-		r.disk.Fail(err)
+		servers.nodes = nil
+		servers.disk.Fail(err)
 	}
-	if err != nil && r.readOnly {
-		s.c.opts.Log.Error().Err(err).Str("folder", r.disk.Path).Msg("could not read the read-only disk")
+	if err != nil && servers.readOnly {
+		s.c.opts.Log.Error().Err(err).Str("folder", servers.disk.Path).Msg("could not read the read-only disk")
 	}
 }
 

@@ -21,7 +21,9 @@ func (s *severalDisks) status(ctx context.Context, req *ompb.Request) (*ompb.Res
 	if err != nil {
 		return nil, err
 	}
-	if op := req.GetGetStatus(); op.RoomFor == nil && !op.TestDisks { // otherwise om has not looked for problems
+	// The watch tracks which problems begin and end. om looks for no problems when it is asked about free space or for
+	// a test of the disks, so the watch must not see those answers.
+	if op := req.GetGetStatus(); op.RoomFor == nil && !op.TestDisks {
 		s.watch.Observe(st)
 	}
 	return &ompb.Response{Result: &ompb.Response_Status{Status: st}}, nil
@@ -36,6 +38,7 @@ func (s *severalDisks) statusOrOutage(ctx context.Context) *ompb.ClusterStatus {
 	return st
 }
 
+// askForStatus returns om's status with the disks added, or only the status of the disks if om is known to be down.
 func (s *severalDisks) askForStatus(ctx context.Context, req *ompb.Request) (*ompb.ClusterStatus, error) {
 	if down := s.om.trouble(); down != nil {
 		return s.statusWithoutOM(down), nil
@@ -77,8 +80,8 @@ func (s *severalDisks) withDisks(st *ompb.ClusterStatus, nodes []client.NodeInfo
 	return st
 }
 
-// nameDisks calls the datanodes of some work by the paths of their disks. om knows no path of a disk that has been
-// missing since its start.
+// nameDisks makes a report of om's background work show the path of each datanode's disk. om itself knows no path of a
+// disk that has been missing since its start.
 func nameDisks(w *ompb.Work, now disks.Status) {
 	name := func(nodes []string, path string) {
 		for _, id := range nodes {
@@ -107,6 +110,7 @@ func reason(trouble error) string {
 	return trouble.Error()
 }
 
+// describeDisk returns a disk as the status shows it. nodes are all datanodes that om knows.
 func describeDisk(d disks.Info, nodes []client.NodeInfo) *ompb.StoreDisk {
 	disk := &ompb.StoreDisk{Id: d.ID, Path: d.Path, State: client.DiskOK, Journal: d.Journal,
 		CapacityBytes: d.Capacity, FreeBytes: d.Free}
@@ -120,6 +124,7 @@ func describeDisk(d disks.Info, nodes []client.NodeInfo) *ompb.StoreDisk {
 	case leaving(d, nodes):
 		disk.State = client.DiskLeaving
 	}
+	// The datanodes of one disk each have their own data, but share the free space. So only the used bytes add up.
 	for _, n := range nodesOf(d, nodes) {
 		if d.Trouble == nil && n.Capacity > 0 {
 			disk.UsedBytes += n.Used
@@ -162,19 +167,20 @@ type omCondition struct {
 func itemsByState(now disks.Status, list []*ompb.StoreDisk) map[string][]string {
 	items := map[string][]string{}
 	for i, d := range list {
-		if d.Reason == "" {
+		if d.Reason == "" { // the disk works
 			items[d.State] = append(items[d.State], d.Path)
 		} else if sharesPath(now.Disks[i], now.Disks) { // the path would be ambiguous in the advised command
 			items[d.State] = append(items[d.State], fmt.Sprintf("%s (use this id as OLD), last seen at %s: %s",
 				d.Id, d.Path, d.Reason))
-		} else if !now.Disks[i].Removed() {
+		} else if !now.Disks[i].Removed() { // a disk that was removed on purpose is no problem
 			items[d.State] = append(items[d.State], d.Path+": "+d.Reason)
 		}
 	}
 	return items
 }
 
-// problems returns the problems of the disks.
+// problems returns the problems of the disks. list describes now.Disks, in the same order. filling has the paths of the
+// disks whose data are being rebuilt.
 func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling []string,
 	om omCondition) []problems.Found {
 	items := itemsByState(now, list)
@@ -184,7 +190,7 @@ func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling [
 			lost.Hosts = append(lost.Hosts, d.Path)
 		}
 	}
-	if len(lost.Items) <= now.Bearable {
+	if len(lost.Items) <= now.Bearable { // the store survives this many losses, so the problem is the milder one
 		lost.Kind = problems.DisksLost
 		lost.Then = adviceForReadOnlyMirror(now)
 	}

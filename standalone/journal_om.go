@@ -49,6 +49,7 @@ type journalOM struct {
 // startJournalOM starts om and waits until it is ready, or has failed with both its existing and rebuilt tables.
 func startJournalOM(ctx context.Context, c *Cluster, set *disks.Set, key []byte) (p *journalOM, err error) {
 	p = &journalOM{c: c, set: set, log: c.log("om"), began: time.Now(), conns: map[net.Conn]bool{}}
+	// The address "om" is a placeholder, because p.dial connects to whichever om runs at the time.
 	p.client, err = omclient.New([]string{"om"}, omclient.Options{RPC: rpc.ClientOptions{Key: key, Dial: p.dial},
 		Progress: set.SlowProgress, Log: c.log("client")})
 	if err != nil {
@@ -67,16 +68,17 @@ func startJournalOM(ctx context.Context, c *Cluster, set *disks.Set, key []byte)
 		return nil, err
 	}
 	group, err := p.Submit(ctx, ompb.New(&ompb.GetGroup{})) // waits for the next om if this one has failed already
-	p.client.Join(group.GetGroup().GetClusterId())
+	p.client.Join(group.GetGroup().GetClusterId())          // from now on, the client accepts only this cluster
 	return p, err
 }
 
-// keepRunning restarts om whenever it exits, until ctx is done. After the first failure, om reuses its
-// tables if their disk works. After further failures, the tables are rebuilt, on another disk if possible.
+// keepRunning restarts om whenever it exits, until ctx is done. After the first failure, om reuses its tables if their
+// disk works. After further failures, the tables are rebuilt, on another disk if possible. started gets nil when the
+// first om is ready, or the error if the start is given up.
 func (p *journalOM) keepRunning(ctx context.Context, started chan<- error) {
 	var tables tablesLocation
 	var wasReady atomic.Bool
-	report := sync.OnceFunc(func() {
+	reportReady := sync.OnceFunc(func() {
 		wasReady.Store(true)
 		started <- nil
 	})
@@ -86,7 +88,7 @@ func (p *journalOM) keepRunning(ctx context.Context, started chan<- error) {
 		began := time.Now()
 		var err error
 		if tables, err = p.chooseLocation(ctx, tables, failures); err == nil {
-			err = p.run(ctx, tables, report)
+			err = p.run(ctx, tables, reportReady)
 		}
 		if time.Since(began) > longestPause && wasReady.Load() {
 			failures = 0
@@ -95,20 +97,20 @@ func (p *journalOM) keepRunning(ctx context.Context, started chan<- error) {
 		if errors.Is(err, errTablesFull) || errors.Is(err, errDiskLeaves) {
 			failures = max(failures, 2) // skip the second try with the same tables
 		}
-		final := errors.Is(err, ErrMetadataRefused)
-		if final {
+		isRefused := errors.Is(err, ErrMetadataRefused)
+		if isRefused {
 			err = ozerr.New(ozerr.Unavailable, "the metadata is older than the data: %v. Mount the disks with the "+
 				`newer metadata. If they are lost for good, see "Too many disks are lost" in docs/guides/disks.md`, err)
 			p.c.fail(err)
 		}
-		isHopeless := final || failures > 2 // two tries with the same tables, and one with rebuilt ones
+		isHopeless := isRefused || failures > 2 // two tries with the same tables, and one with rebuilt ones
 		switch {
 		case ctx.Err() != nil:
 			return
 		case !wasReady.Load() && isHopeless:
 			started <- err
 			return
-		case final:
+		case isRefused:
 			return
 		case errors.Is(err, errDiskLeaves): // the operator has asked for that
 			p.log.Info().Str("folder", tables.dir).Msg(err.Error())
@@ -138,34 +140,35 @@ func (p *journalOM) run(ctx context.Context, tables tablesLocation, report func(
 // settings returns the settings of an om with its tables at a location. om reads its key files from the same disk,
 // unless the tables are in Options.TablesDir, which has no keys.
 func (p *journalOM) settings(tables tablesLocation) (*conf.Config, error) {
-	keys := p.set.MostFreeSpace("")
-	if keys == nil {
+	keyDisk := p.set.MostFreeSpace("")
+	if keyDisk == nil {
 		return nil, errNoDisk
 	}
-	if tables.disk.ID() != "" {
-		keys = tables.disk
+	if tables.disk.ID() != "" { // a disk of the store; Options.TablesDir has no id
+		keyDisk = tables.disk
 	}
-	settings, err := p.c.omSettings(tables.dir, keys.Path, map[string]string{
-		"ozone.om.s3.secret.key.file": filepath.Join(keys.Path, disks.SecretKey),
+	settings, err := p.c.omSettings(tables.dir, keyDisk.Path, map[string]string{
+		"ozone.om.s3.secret.key.file": filepath.Join(keyDisk.Path, disks.SecretKey),
 		"mini.om.encoding.default":    p.c.scheme(),
 		"mini.log.level":              "error",
 	})
 	if err != nil {
 		return nil, err
 	}
-	// This process listens at the configured address, and passes the requests on.
+	// om gets a free port, because this process listens at the configured address and passes the requests on.
 	return settings, settings.Set(omAddressKey, p.c.freePort(), "local")
 }
 
-// connect serves the journal on the links of an om. After disconnect is called, that om receives no requests and
-// cannot write.
+// connect serves the journal on the links of an om. After disconnect is called, that om receives no requests and cannot
+// write. When om says that it is ready, its tables are recorded in the labels, it gets the requests, and report is
+// called.
 func (p *journalOM) connect(links []net.Conn, tables tablesLocation, report func()) (disconnect func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var serving sync.WaitGroup
 	disconnect = func() {
 		cancel()
 		serving.Wait()
-		p.switchTo("", "", tables)
+		p.switchTo("", "", tables) // no address, until the next om is ready
 	}
 	ready := func(address, pages string) error {
 		if err := p.set.SetTables(ctx, filepath.Base(tables.dir)); err != nil {
@@ -191,7 +194,7 @@ func (p *journalOM) switchTo(address, pages string, tables tablesLocation) {
 	p.address = address
 	p.pages = pages
 	p.tables = tables
-	p.answered.Store(int64(time.Since(p.began)))
+	p.answered.Store(int64(time.Since(p.began))) // the silence of the previous om does not count against this one
 	for conn := range p.conns {
 		_ = conn.Close()
 	}

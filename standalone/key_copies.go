@@ -23,20 +23,21 @@ func keyCopies(dir string) map[string]string {
 	return copies
 }
 
-// recoverKeyFiles replaces the key files whose content the disk has lost. A missing or edited file is left alone.
+// recoverKeyFiles restores key files from their spare copies if the disk has lost their content (keyfile.ErrLost). A
+// missing or edited file is left alone, because an operator may have changed it.
 func (f *oneFolder) recoverKeyFiles() error {
 	for path, spare := range keyCopies(f.c.DataDir()) {
-		content, err := keyfile.Read(spare)
+		spareContent, err := keyfile.Read(spare)
 		if err != nil {
-			continue // the server that needs the key says what to do
+			continue // there is no usable copy; if the key is lost too, its server says what to do
 		}
 		if present, err := keyfile.Read(path); !errors.Is(err, keyfile.ErrLost) {
-			if err == nil && !keyfile.Keeps(present, content) {
+			if err == nil && !keyfile.Keeps(present, spareContent) {
 				f.c.opts.Log.Warn().Str("file", path).Str("copy", spare).Msg("a key file lacks a key that its copy has")
 			}
 			continue
 		}
-		if err := atomicfile.ReplaceFile(path, content, atomicfile.Sync); err != nil {
+		if err := atomicfile.ReplaceFile(path, spareContent, atomicfile.Sync); err != nil {
 			return err
 		}
 		f.c.opts.Log.Warn().Str("file", path).Msg("replaced a damaged key file with its copy")
@@ -71,6 +72,8 @@ func (f *oneFolder) updateKeyCopy(path, spare string, inUse *sse.Keyring) error 
 	return atomicfile.ReplaceFile(spare, content, atomicfile.Sync)
 }
 
+// updateMasterKeyCopy updates the spare copy of the master keys from the file at path. If the operator has moved the
+// keys out of the folder, the copy is deleted instead, provided that all its keys are in use.
 func (f *oneFolder) updateMasterKeyCopy(path string, inUse *sse.Keyring) error {
 	folder, err := os.OpenRoot(f.c.DataDir())
 	if err != nil {

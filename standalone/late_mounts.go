@@ -22,7 +22,8 @@ func (c *Cluster) awaitMount(ctx context.Context, missing []string) bool {
 	ctx, cancel := context.WithTimeout(ctx, lateMount)
 	defer cancel()
 	for range ticks.Every(ctx, time.Second) {
-		if !slices.Equal(missing, disks.MissingMounts(missing, c.opts.Host.Fstab)) {
+		stillMissing := disks.MissingMounts(missing, c.opts.Host.Fstab)
+		if !slices.Equal(missing, stillMissing) {
 			return true
 		}
 	}

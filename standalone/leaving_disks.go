@@ -16,9 +16,9 @@ func isNeeded(f disks.Former, nodes []client.NodeInfo) bool {
 	})
 }
 
-// withNeededDisks shows former disks as leaving until their data are rebuilt, because a user pulls a disk that is
-// unused or not listed. Such a disk has left the store, so it has no id. list describes now.Disks, in the same order.
-// nodes is empty if om does not answer.
+// withNeededDisks shows removed and replaced disks as leaving until their data are rebuilt elsewhere. If they were
+// shown as unused or not at all, a user might unplug them too early. list describes now.Disks, in the same order. nodes
+// is empty if om does not answer.
 func withNeededDisks(list []*ompb.StoreDisk, now disks.Status, nodes []client.NodeInfo) []*ompb.StoreDisk {
 	const notRebuilt = "its data are not rebuilt yet; keep the disk"
 	needed := slices.DeleteFunc(slices.Clone(now.Former), func(f disks.Former) bool { return !isNeeded(f, nodes) })

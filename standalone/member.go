@@ -73,11 +73,12 @@ func (m *clusterMember) startStore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// The cluster exists, but a folder here is still a single server. So the cluster has grown from a copy of it.
 	if decision.Role != nil && onDisks.RunsAlone != "" {
 		return disks.ErrGrownApart(onDisks.RunsAlone, "the other machines")
 	}
 	m.role = decision.Role
-	if m.role == nil {
+	if m.role == nil { // there is no cluster yet, and this machine was chosen to found it
 		if m.role, err = m.foundCluster(ctx, onDisks); err != nil {
 			return err
 		}
@@ -89,7 +90,8 @@ func (m *clusterMember) startStore(ctx context.Context) error {
 		return err
 	}
 	m.startServers()
-	withdraw := m.c.announce(m.AdminKey, "") // the commands for a recovery work while the start waits
+	// Announce the machine without an address of S3, so that the commands for a recovery work while join waits.
+	withdraw := m.c.announce(m.AdminKey, "")
 	isNew := onDisks.Role == nil
 	err = m.join(ctx, isNew, decision.NameChecked)
 	return errors.Join(err, withdraw())
@@ -113,7 +115,8 @@ func (m *clusterMember) startGateway() error {
 	}
 	m.watchSecretKey(m.Self.Host)
 	cfg.MayStop = m.mayStop
-	// The backup advertises the address of its route to an om, which must not be the loopback interface.
+	// The backup tells other machines the local address from which it reaches an om. This machine's own om is left out,
+	// because that address could be the loopback interface.
 	isOwn := func(address string) bool { return address == m.Self.Address(machines.OMPort) }
 	peers := gateway.Peers{
 		Client: m.c.client, OMs: ombackup.AsSources(m.leader.OMs()),
@@ -158,7 +161,7 @@ func (m *clusterMember) connect() (err error) {
 		return err
 	}
 	c.onClose(m.leader.Close)
-	m.leader.Join(m.role.Cluster)
+	m.leader.Join(m.role.Cluster) // the client ignores oms of any other cluster
 	remote := dnclient.NewPool(dnclient.Options{RPC: network})
 	c.onClose(remote.Close)
 	c.nodes.elsewhere = remote

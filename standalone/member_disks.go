@@ -64,7 +64,7 @@ func (m *clusterMember) reportDisks(ctx context.Context, nodes []client.NodeInfo
 		for _, found := range m.problems(now, m.describeDisks(now, nodes), refilling(now, nodes), om) {
 			report.Problems = append(report.Problems, m.onThisMachine(found).Problem())
 		}
-	case m.om.id != "":
+	case m.om.id != "": // the machine is being decommissioned, and has an om
 		report.Problems = append(report.Problems, problems.MachineDecommissioned.Of(m.Self.Host))
 	}
 	_, _ = m.leader.Submit(ctx, ompb.New(report)) // the next round reports again
@@ -105,6 +105,7 @@ func (m *clusterMember) owns(n client.NodeInfo) bool {
 // keepsName reports whether this machine may still manage the datanodes with its name. A machine that was replaced
 // while it was cut off or suspended notices that here, and stops.
 func (m *clusterMember) keepsName(ctx context.Context, nodes []client.NodeInfo) bool {
+	// Ask the other machines only if there is a sign of a replacement: a foreign datanode with this host name.
 	if !slices.ContainsFunc(nodes, m.isOfNamesake) {
 		return true
 	}
@@ -119,6 +120,8 @@ func (m *clusterMember) keepsName(ctx context.Context, nodes []client.NodeInfo) 
 // if the machine has run with other disks in the meantime, for example because its own were not mounted.
 func (m *clusterMember) reclaimDatanodes(ctx context.Context) error {
 	nodes, err := m.c.client.ListNodes(ctx)
+	// Only another datanode in service under this machine's name shows a replacement. Without one, an operator may have
+	// decommissioned the datanodes on purpose.
 	if err != nil || !slices.ContainsFunc(nodes, m.isOfNamesake) {
 		return err
 	}

@@ -61,8 +61,8 @@ func (m *clusterMember) foundOnDisks(ctx context.Context, alone *Cluster, folder
 		return nil, err
 	}
 	alone.layout = store
-	// Leave out the disks that "ozone admin disk add" has added. The labels lead to them, but would no longer do so
-	// after a start that has named them.
+	// Name only the folders of the command line. Disks from "ozone admin disk add" are found through the labels. A
+	// start that named them would clear their mark as added, and later starts would no longer look for them.
 	isAddedDisk := func(dir string) bool { return !slices.Contains(m.folders(), dir) }
 	alone.opts.DataDirs = slices.DeleteFunc(alone.opts.DataDirs, isAddedDisk)
 	role, err := m.runAlone(ctx, alone)
@@ -81,8 +81,8 @@ func (m *clusterMember) foundOnDisks(ctx context.Context, alone *Cluster, folder
 	return role, store.set.JoinCluster(ctx, role)
 }
 
-// runAlone starts a store, checks that a gateway would accept its keys, and returns the role that follows from the ids
-// of the store and its om.
+// runAlone starts the store alone, from which a cluster is being founded, and checks that a gateway would accept its
+// keys. It returns this machine's role in the new cluster, which keeps the ids of that store and of its only om.
 func (m *clusterMember) runAlone(ctx context.Context, alone *Cluster) (*machines.Role, error) {
 	if err := alone.layout.startStore(ctx); err != nil {
 		return nil, err
@@ -101,8 +101,8 @@ func (m *clusterMember) runAlone(ctx context.Context, alone *Cluster) (*machines
 // convertJournalToRaftLog turns the tables and the journal of a stopped store into the directory of an om in a cluster,
 // on the disk that has the tables. The journal itself stays, so the store can still start as before.
 func (s *severalDisks) convertJournalToRaftLog(ctx context.Context) error {
-	// The operations of a disk run in order. So after this check, the remains of an earlier attempt are gone, which the
-	// start has been deleting in the background.
+	// The start of the store deletes old om directories in the background, which must not hit the new one. The
+	// operations of a disk run in order, so a check of each disk waits for that deletion.
 	for _, d := range s.set.InUse() {
 		if err := checkDisk(ctx, s.set, d); err != nil {
 			return err

@@ -50,35 +50,36 @@ func omDir(d *disks.Disk) string { return filepath.Join(d.Path, "om") }
 func (p *memberOM) keepRunning(ctx context.Context) {
 	p.preferred = p.m.c.metadataFolder(p.m.set)
 	p.m.c.awaitMetadataFolder(ctx)
-	var next *disks.Disk // set if the last om was stopped in order to move there, which is no failure
+	var moveTo *disks.Disk // set if the last om was stopped in order to move there, which is no failure
 	var pause time.Duration
 	failures := 0 // in a row
 	for ticks.Sleep(ctx, pause) {
 		began := time.Now()
 		err := errNoDisk
 		// Prefer the target of a move, then the disk with the newest metadata, then an empty directory.
-		if disk := cmp.Or(next, p.lastJoined(ctx), p.forNewDirectory(ctx, "")); disk != nil {
-			next, err = p.run(ctx, disk)
+		if disk := cmp.Or(moveTo, p.lastJoined(ctx), p.forNewDirectory(ctx, "")); disk != nil {
+			moveTo, err = p.run(ctx, disk)
 		}
-		if time.Since(began) > longestPause || next != nil {
+		// A long run or a planned move ends a series of failures.
+		if time.Since(began) > longestPause || moveTo != nil {
 			failures = 0
 			pause = 0
 		}
-		if next == nil && ctx.Err() == nil {
+		if moveTo == nil && ctx.Err() == nil {
 			failures++
 			pause = pauseAfterFailure(p.log, err, p.folder(), failures)
 		}
 	}
 }
 
-// run runs the om on a disk until it fails, or until it is stopped to go on with the disk next.
+// run runs the om on a disk until it fails or ctx ends. If the om was stopped in order to move, next is its new disk.
 func (p *memberOM) run(ctx context.Context, disk *disks.Disk) (next *disks.Disk, err error) {
 	p.disk.Store(disk)
 	settings, err := p.settings(disk)
 	if err != nil {
 		return nil, err
 	}
-	const noLinks = 0
+	const noLinks = 0 // an om in a cluster has its own log, and needs no sockets to a journal
 	process, err := p.m.c.launchOM(ctx, settings, noLinks)
 	if err != nil {
 		return nil, err
@@ -93,32 +94,34 @@ func (p *memberOM) run(ctx context.Context, disk *disks.Disk) (next *disks.Disk,
 	return next, err
 }
 
+// settings returns the settings of this machine's om, with its directory on the given disk.
 func (p *memberOM) settings(disk *disks.Disk) (*conf.Config, error) {
 	c := p.m.c
-	keys := disk
+	keyDisk := disk
 	if disk == p.preferred.disk { // Options.TablesDir has no key files
-		if keys = p.m.set.MostFreeSpace(""); keys == nil {
+		if keyDisk = p.m.set.MostFreeSpace(""); keyDisk == nil {
 			return nil, errNoDisk
 		}
 	}
 	own := p.m.role.Settings(p.m.Topology)
 	own["ozone.om.db.dirs"] = omDir(disk)
-	own["ozone.om.s3.secret.key.file"] = filepath.Join(keys.Path, disks.SecretKey)
+	own["ozone.om.s3.secret.key.file"] = filepath.Join(keyDisk.Path, disks.SecretKey)
 	own["mini.om.encoding.default"] = c.scheme()
 	own["mini.log.level"] = "error"
-	settings, err := c.settings(keys.Path, own)
+	settings, err := c.settings(keyDisk.Path, own)
 	if err != nil {
 		return nil, err
 	}
 	return settings, settings.Set("ozone.om.node.id", p.id, "local")
 }
 
-// watch returns an error when the om's disk fails, and another disk when the om should go on there.
+// watch returns an error when the om's disk fails, and another disk when the om should go on there. It also deletes
+// outdated metadata from the other disks. Both results are nil when ctx ends.
 //
 // Invariant: a directory with metadata is left or deleted only while all three oms keep up, and one om
 // moves at a time.
 func (p *memberOM) watch(ctx context.Context, disk *disks.Disk) (*disks.Disk, error) {
-	var tidied []*disks.Disk
+	var usableAtLastTidy []*disks.Disk
 	began := time.Now()
 	for range ticks.Every(ctx, watchInterval) {
 		if err := disk.Ended(); err != nil {
@@ -126,7 +129,7 @@ func (p *memberOM) watch(ctx context.Context, disk *disks.Disk) (*disks.Disk, er
 		}
 		target := p.target(ctx, disk)
 		usable := p.usable(ctx)
-		if target == disk && slices.Equal(tidied, usable) { // no move is due, and no disk has come or gone
+		if target == disk && slices.Equal(usableAtLastTidy, usable) { // no move is due, and no disk has come or gone
 			continue
 		}
 		if !p.m.allOMsKeepUp(ctx) {
@@ -140,7 +143,7 @@ func (p *memberOM) watch(ctx context.Context, disk *disks.Disk) (*disks.Disk, er
 		if err := p.tidy(ctx, disk, usable); err != nil && ctx.Err() == nil {
 			p.log.Warn().Err(err).Msg("could not delete outdated metadata")
 		}
-		tidied = usable
+		usableAtLastTidy = usable
 		hasEmptyTarget := target != disk && p.joinedAt(ctx, target).IsZero()
 		if hasEmptyTarget && p.hasTurn(time.Now()) {
 			return target, nil
@@ -223,7 +226,7 @@ func (p *memberOM) tidy(ctx context.Context, current *disks.Disk, all []*disks.D
 	}
 	var errs []error
 	for _, d := range all {
-		if d != p.preferred.disk {
+		if d != p.preferred.disk { // Options.TablesDir never had a journal
 			errs = append(errs, set.EraseJournal(ctx, d))
 		}
 		errs = append(errs, set.Do(ctx, d, func() error {

@@ -12,7 +12,7 @@ import (
 // setDefaults derives the settings that all servers of this machine share.
 func (m *clusterMember) setDefaults() error {
 	c := m.c
-	c.ip = "127.0.0.1"
+	c.ip = "127.0.0.1" // for the listeners on free ports, which other machines do not use
 	if key := "hdds.datanode.hostname"; m.given.IsSet(key) && m.given.String(key) != m.Self.Host {
 		return ozerr.New(ozerr.InvalidArgument, "%s: remove %s, because host names come from the command line",
 			m.given.Source(key), key)
@@ -42,7 +42,9 @@ func (m *clusterMember) adaptDatanode(cfg *datanode.Config) {
 func (m *clusterMember) datanodeAddress(dir string) string {
 	m.portsMu.Lock()
 	defer m.portsMu.Unlock()
-	if m.ports == nil { // after a restart, other machines find each disk at its port
+	// A directory's position in m.ports gives its port. The folders of the command line come first, so that each has
+	// the same port after a restart, in whatever order the datanodes start.
+	if m.ports == nil {
 		for _, folder := range m.c.Folders() {
 			m.ports = append(m.ports, filepath.Join(folder, datanodeName(1)))
 		}

@@ -24,7 +24,8 @@ const (
 )
 
 // join takes the steps that need the other machines, and begins to watch the disks. It returns when clients can use the
-// cluster through this machine.
+// cluster through this machine. isNew says that the machine has not been a member before. nameChecked says that other
+// machines have already confirmed that they reach this one under its name.
 func (m *clusterMember) join(ctx context.Context, isNew, nameChecked bool) error {
 	if !nameChecked {
 		if err := m.await(ctx, m.checkNameInCluster); err != nil {
@@ -59,6 +60,7 @@ func (m *clusterMember) join(ctx context.Context, isNew, nameChecked bool) error
 
 // checkMayServe returns an error while the gateway must not start, and keeps that error for the status.
 func (m *clusterMember) checkMayServe(ctx context.Context) error {
+	// InvalidRequest means that this machine has an outdated root password. The greeter checks master keys and HTTPS.
 	err := m.checkPasswordNotReplaced(ctx)
 	if err == nil {
 		err = m.greeter.CheckMayServe(ctx)

@@ -51,6 +51,8 @@ type childOM struct {
 	links  []net.Conn
 }
 
+// start starts the process with the given number of sockets to the server. Its standard input is a pipe, which the
+// server closes to stop it.
 func (p *childOM) start(links int) (err error) {
 	defer func() { closeSockets(p.cmd.ExtraFiles) }() // the child has its own descriptors of them
 	for range links {
@@ -118,7 +120,7 @@ func RunOM(environ []string, out, errout io.Writer) int {
 	}()
 	program := om.Program()
 	dir := ""
-	var failure error
+	var openErr error
 	program.MemoryShare = memory.Budget.OM
 	program.Open = func(_ context.Context, c *conf.Config, traces trace.TracerProvider,
 		log zerolog.Logger) (daemon.Service, error) {
@@ -128,19 +130,20 @@ func RunOM(environ []string, out, errout io.Writer) int {
 		}
 		cfg.Traces = traces
 		dir = cfg.Dir
-		// The level of the program hides warnings about the settings, which the server has already given.
-		// The warnings of om itself, such as those about damaged replicas, must reach the server's log.
+		// The process starts at the level "error", so that it does not repeat the server's warnings about settings.
+		// From here on, warnings such as those about damaged replicas must reach the server's log.
 		log = log.Level(min(log.GetLevel(), zerolog.WarnLevel))
 		links, err := inheritedLinks(cfg)
 		if err != nil {
 			return nil, err
 		}
 		server, err := OpenOM(cfg, links, log)
-		failure = err
+		openErr = err
 		return server, err
 	}
 	code := program.Run(ctx, nil, environ, out, errout)
-	if ctx.Err() == nil && raftnode.Refused(dir, failure) {
+	// A special exit code tells the server that om refuses its metadata, so that a restart would not help.
+	if ctx.Err() == nil && raftnode.Refused(dir, openErr) {
 		return exitRefused
 	}
 	return code

@@ -45,6 +45,8 @@ func (s *severalDisks) Submit(ctx context.Context, req *ompb.Request) (*ompb.Res
 			return nil, err
 		}
 	}
+	// Grows marks the requests that make the metadata larger. If the journal is stuck, no change is possible. If it
+	// only lacks space for a further copy, other changes such as deletions stay allowed.
 	changes := req.Operation().GetGrows() || req.Operation().GetKind() == ompb.Operation_CHANGE
 	switch noSpaceForCopy, stuck := s.set.Limits(); {
 	case changes && errors.Is(stuck, disks.ErrFull):

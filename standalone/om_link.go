@@ -147,6 +147,7 @@ func (j linkedJournal) Scrub() ([]*ompb.Finding, error) {
 
 // openLinkedOM opens an om on the journal, and tells the server where that om listens.
 func openLinkedOM(cfg om.Config, links []net.Conn, log zerolog.Logger) (*om.Server, error) {
+	// New entries, bases and the state of the disks each have their own link, so that none waits behind another.
 	journal := linkedJournal{log: newLink(links[0]), base: newLink(links[1])}
 	cfg.Raft.Journal = journal
 	cfg.Raft.TrailingLogs = 1 // raft's log is in memory, and no follower needs it

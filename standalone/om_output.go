@@ -48,7 +48,7 @@ func (o *omOutput) forward(line string) {
 		o.panic = o.last
 	}
 	var entry struct{ Level, Message, Error, Lib string }
-	if json.Unmarshal([]byte(line), &entry) != nil {
+	if json.Unmarshal([]byte(line), &entry) != nil { // plain text, such as the output of Go's runtime
 		o.log.Warn().Msg(o.last)
 		return
 	}
@@ -59,11 +59,11 @@ func (o *omOutput) forward(line string) {
 	case entry.Level != "":
 		level, _ = zerolog.ParseLevel(entry.Level) // zerolog has written the name
 	}
-	if entry.Message != "ended" { // keepRunning reports that
+	if entry.Message != "ended" { // om's last line is left out, because keepRunning logs the exit with its reason
 		withFieldsOf(line, o.log.WithLevel(level)).Msg(entry.Message)
 	}
 	o.last = cmp.Or(entry.Error, entry.Message)
-	if entry.Level == zerolog.LevelWarnValue { // a warning is no reason to exit
+	if entry.Level == zerolog.LevelWarnValue { // a warning does not explain an exit, so keep the earlier line
 		o.last = previous
 	}
 }

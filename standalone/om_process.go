@@ -56,9 +56,10 @@ func (c *Cluster) launchOM(ctx context.Context, settings *conf.Config, links int
 // superviseOM waits until a process exits or watch returns, and returns the reason. If watch returns an error, the om
 // is killed, and otherwise stopped. The context of watch ends with ctx or with the process.
 func superviseOM(ctx context.Context, process OMProcess, watch func(context.Context) error) error {
+	// The context alive ends when the process exits, and has the reason as its cause.
 	alive, ended := context.WithCancelCause(context.Background())
 	go func() { ended(process.Wait()) }() // never ends if om hangs in the kernel
-	defer process.Kill()
+	defer process.Kill()                  // does nothing if the process has exited
 	watching, stop := context.WithCancel(ctx)
 	unregister := context.AfterFunc(alive, stop)
 	defer unregister()

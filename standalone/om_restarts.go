@@ -35,6 +35,7 @@ func (r *omRestarts) notes() []*ompb.Note {
 	if r.count == 0 {
 		return nil
 	}
+	// The cause ends with ": " and om's last line of output, which may be empty or not valid UTF-8.
 	text := fmt.Sprintf("The metadata server was restarted %s, last on %s (%s).", english.Plural(r.count, "time", ""),
 		r.last.UTC().Format("2006-01-02 15:04 UTC"), strings.TrimSuffix(fmt.Sprint(r.cause), ": "))
 	return []*ompb.Note{{Kind: "om-restarted", Text: strings.ToValidUTF8(text, "?")}}

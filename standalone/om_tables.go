@@ -43,11 +43,13 @@ func (p *journalOM) chooseLocation(ctx context.Context, last tablesLocation, fai
 		return last, nil
 	}
 	p.dropOldTables(last) // those of a failed attempt
+	// The first om looks for the tables of the server's last run: in the user's metadata folder if that is usable, and
+	// otherwise on all disks. In any other case, the tables are rebuilt under a new name.
 	candidates := p.set.InUse()
-	var fresh *disks.Disk // for rebuilt tables
-	if failures <= 2 {    // the user's folder is given up when rebuilt tables have failed too
-		if fresh = p.c.metadataFolder(p.set).usable(ctx); fresh != nil {
-			candidates = []*disks.Disk{fresh}
+	var rebuildOn *disks.Disk // for rebuilt tables
+	if failures <= 2 {        // the user's folder is given up when rebuilt tables have failed too
+		if rebuildOn = p.c.metadataFolder(p.set).usable(ctx); rebuildOn != nil {
+			candidates = []*disks.Disk{rebuildOn}
 		}
 	}
 	for _, d := range candidates {
@@ -61,14 +63,15 @@ func (p *journalOM) chooseLocation(ctx context.Context, last tablesLocation, fai
 			return tablesLocation{d, dir}, nil
 		}
 	}
-	if fresh == nil {
+	if rebuildOn == nil {
 		avoid := filepath.Dir(last.dir)
-		fresh = p.set.MostFreeSpace(avoid)
+		rebuildOn = p.set.MostFreeSpace(avoid)
 	}
-	if fresh == nil {
+	if rebuildOn == nil {
 		return last, errNoDisk
 	}
-	return tablesLocation{fresh, filepath.Join(fresh.Path, disks.TablesPrefix+strings.ToLower(rand.Text()[:8]))}, nil
+	newName := disks.TablesPrefix + strings.ToLower(rand.Text()[:8])
+	return tablesLocation{rebuildOn, filepath.Join(rebuildOn.Path, newName)}, nil
 }
 
 // checkDisk returns an error if a disk cannot be written to, unless it is only full.
@@ -99,13 +102,13 @@ func (p *journalOM) watchDisk(ctx context.Context, tables tablesLocation) error 
 			inUse = now
 			p.dropOldTables(tables) // a disk that returns may bring some
 		}
-		if p.leaving.Swap(nil) == tables.disk {
+		if p.leaving.Swap(nil) == tables.disk { // vacate has asked om to leave this disk
 			return errDiskLeaves
 		}
 		err := tables.disk.Ended()
-		busy := p.changed.Swap(false)
+		hasMadeChanges := p.changed.Swap(false)
 		mayHang := p.trouble() != nil || p.quiet() > shortSilence
-		wronglyCountsAsAsleep := busy && p.set.Asleep(tables.disk)
+		wronglyCountsAsAsleep := hasMadeChanges && p.set.Asleep(tables.disk)
 		needsCheck := mayHang || wronglyCountsAsAsleep
 		if err == nil && needsCheck {
 			err = checkDisk(ctx, p.set, tables.disk)
@@ -139,6 +142,7 @@ func (c *Cluster) omReserve(capacity uint64) uint64 {
 // size of the tables. After the move, the old disk has less space than that, so the tables do not move back. The
 // tables never move out of Options.TablesDir for lack of space, because that folder's free space is not tracked.
 func (p *journalOM) shouldMove(ctx context.Context, tables tablesLocation) bool {
+	// spare returns the free bytes beyond what om needs to accept writes. It is negative on a full disk.
 	spare := func(d *disks.Disk) int64 {
 		capacity, free := d.Space()
 		reserve := p.c.omReserve(capacity)
@@ -165,19 +169,19 @@ func (p *journalOM) shouldMove(ctx context.Context, tables tablesLocation) bool 
 
 // dropOldTables deletes, in the background, the folders with tables that the labels do not name and no om uses.
 func (p *journalOM) dropOldTables(current tablesLocation) {
-	if current.disk == nil {
+	if current.disk == nil { // no om has run yet
 		return
 	}
-	for _, d := range append(p.set.InUse(), current.disk) {
-		var old []string
+	for _, d := range append(p.set.InUse(), current.disk) { // current may be in Options.TablesDir, outside the set
+		var lockFiles []string
 		findLocks := func() (err error) { // a folder without the lock file is not om's
-			old, err = filepath.Glob(filepath.Join(d.Path, disks.TablesPrefix+"????????", "in_use.lock"))
+			lockFiles, err = filepath.Glob(filepath.Join(d.Path, disks.TablesPrefix+"????????", "in_use.lock"))
 			return err
 		}
 		if d.Trouble() != nil || p.set.Do(context.Background(), d, findLocks) != nil {
 			continue
 		}
-		for _, lock := range old {
+		for _, lock := range lockFiles {
 			if dir := filepath.Dir(lock); filepath.Base(dir) != p.set.Tables() {
 				go removeUnlocked(dir) // it may hang like any use of a disk
 			}

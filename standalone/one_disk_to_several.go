@@ -29,7 +29,8 @@ func (c *Cluster) replicateOldBuckets(ctx context.Context) error {
 	return nil
 }
 
-// replicateVolume does the work of replicateOldBuckets for the buckets of one volume.
+// replicateVolume gives redundancy to the buckets of a volume that still have the single replica of a store in one
+// folder. It skips those for which a user has chosen one replica (SchemeNone).
 func (c *Cluster) replicateVolume(ctx context.Context, volume string) error {
 	o := client.ListBucketsOptions{Volume: volume}
 	for more := true; more; {

@@ -34,10 +34,12 @@ type oneFolder struct {
 	files map[string]bool // see lookForFiles
 }
 
+// newOneFolder checks the options of a store in one folder, and sets its defaults.
 func newOneFolder(c *Cluster) (_ *oneFolder, err error) {
 	if c.opts, err = c.opts.completeForOneFolder(); err != nil {
 		return nil, err
 	}
+	// The replication is either 1 or 3, and each copy needs its own datanode.
 	mostCopies := 1
 	if c.opts.Datanodes >= 3 {
 		mostCopies = 3
@@ -51,7 +53,7 @@ func (f *oneFolder) startStore(ctx context.Context) error {
 	if err := f.lockFolder(ctx); err != nil {
 		return err
 	}
-	if err := f.lookForFiles(); err != nil { // again, because another process may have held the lock
+	if err := f.lookForFiles(); err != nil { // lockFolder has looked too, but before it had the lock
 		return err
 	}
 	err := cmp.Or(disks.CheckNotInCluster(c.DataDir()), f.checkAlone(), f.checkHasMetadata(),
@@ -114,7 +116,7 @@ func (f *oneFolder) lockFolder(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	lock.Watch(dirlock.End)
+	lock.Watch(dirlock.End) // ends the process if the lock file is replaced
 	f.c.locks = append(f.c.locks, lock.Release)
 	if f.c.opts.Ephemeral {
 		f.c.locks = append(f.c.locks, func() error { return os.RemoveAll(f.c.opts.DataDir) })
@@ -178,13 +180,15 @@ func (f *oneFolder) checkHasMetadata() error {
 // backup, which the datanode would then replace.
 func (f *oneFolder) checkRestoredMetadata() error {
 	metadata := filepath.Join(f.c.DataDir(), "om")
-	restored, _ := raftnode.OriginLacks(metadata, 0, 0) // only for the id of the last recovery or restore
+	// Only the first result is needed: the id of the last recovery or restore. Later ones have higher ids.
+	restored, _ := raftnode.OriginLacks(metadata, 0, 0)
 	first := filepath.Join(f.c.DataDir(), datanodeName(1))
 	if restored <= datanode.RecoveryOf(first) {
 		return nil // nothing was restored, or the datanode follows the restored metadata already
 	}
+	// A backup of the restored metadata shows that the datanode has followed that metadata before.
 	if _, last, _, err := ombackup.Find(filepath.Join(first, "om-backup")); err == nil && last.Recovery == restored {
-		return nil // the datanode has been adopted, and has only lost its record of that
+		return nil // the datanode has only lost its record of the recovery
 	}
 	return disks.CheckNoNewerBackup(f.folders(), metadata)
 }

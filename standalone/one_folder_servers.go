@@ -54,7 +54,7 @@ func (f *oneFolder) startDatanodes() error {
 	if err != nil {
 		return err
 	}
-	own := map[string]string{"hdds.heartbeat.interval": "1s"} // a Go call is cheap
+	own := map[string]string{"hdds.heartbeat.interval": "1s"} // frequent, because om is in the same process
 	if c.opts.Ephemeral {
 		own["mini.datanode.om.backup.interval"] = "0s"
 	}

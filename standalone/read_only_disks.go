@@ -18,6 +18,8 @@ import (
 // serveReads lets the datanode of a failed disk serve reads while the disk is merely read-only. It
 // returns when that is no longer so, or when ctx is done.
 func (s *diskStore) serveReads(ctx context.Context, disk *disks.Disk, d *datanode.Server) {
+	// The first probe is brief, so that the datanode of a hanging disk stops soon. Later probes wait longer, so that
+	// one slow answer does not end the reads.
 	const patient = true
 	if ctx.Err() != nil || !s.set.ReadOnly(ctx, disk, !patient) {
 		return
@@ -50,10 +52,10 @@ func (s *diskStore) tendReadOnly(nodes []client.NodeInfo) {
 			r.stop()
 		}
 	}
-	var offered []*disks.Disk // each Disk is tried once; examining a folder again creates a new Disk
+	var tried []*disks.Disk // each Disk is tried once; examining a folder again creates a new Disk
 	for d, node := range s.set.FoundReadOnly() {
-		if slices.Contains(s.offered, d) {
-			offered = append(offered, d)
+		if slices.Contains(s.triedReadOnly, d) {
+			tried = append(tried, d)
 			continue
 		}
 		_, runs := s.c.nodes.byID.Load(node)
@@ -61,8 +63,8 @@ func (s *diskStore) tendReadOnly(nodes []client.NodeInfo) {
 		if isStopped && needed(node) {
 			const readOnly = true
 			s.startOn(d, readOnly)
-			offered = append(offered, d)
+			tried = append(tried, d)
 		}
 	}
-	s.offered = offered
+	s.triedReadOnly = tried
 }

@@ -25,7 +25,7 @@ func (c *Cluster) checkDefaultPassword(ctx context.Context) error {
 		return nil
 	}
 	past, err := c.lookUpRootPassword(ctx)
-	if err != nil || !past.IsChange {
+	if err != nil || !past.IsChange { // IsChange: the last start had another password
 		return err
 	}
 	return ozerr.New(ozerr.InvalidRequest, "this store has had a root password of its own, and the default "+

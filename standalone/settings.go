@@ -74,8 +74,9 @@ func (c *Cluster) setLocalDefaults(mostCopies int) error {
 // freePort returns the address of a listener on any port of om's interface. Whoever reaches om also needs the others.
 func (c *Cluster) freePort() string { return net.JoinHostPort(c.ip, "0") }
 
-// settings returns the settings of one server whose key files are in dir. The values in own replace a value of the
-// user only if WhyUnused gives a reason, so that no setting is dropped silently.
+// settings returns the user's settings combined with own, the values that the store chooses for one server. The key
+// files of that server are in dir. The user's value wins, except for the settings that WhyUnused lists, about which the
+// user gets a warning.
 func (c *Cluster) settings(dir string, own map[string]string) (*conf.Config, error) {
 	s := c.opts.Conf.Clone()
 	own["ozone.admin.key.file"] = c.adminKeyIn(dir)

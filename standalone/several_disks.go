@@ -94,7 +94,7 @@ func (s *severalDisks) openDisks(ctx context.Context) error {
 	}
 	c.background(s.set.Run)
 	journal, err := s.set.JournalBytes(ctx)
-	// A disk may have to take the tables, which are three times as large as the journal, or a new base.
+	// Datanodes must leave space for the tables, which are three times as large as the journal, and for a new base.
 	s.reserve += 4 * journal
 	return err
 }

@@ -64,5 +64,5 @@ func (s *diskStore) round(ctx context.Context, owner diskOwner) {
 	s.retireNodes(ctx, nodes, owner)
 	s.tendReadOnly(nodes)
 	s.removeEmptied(ctx, nodes, owner)
-	_ = s.welcomeBack(ctx) // last, because it outdates nodes
+	_ = s.welcomeBack(ctx) // last, because it changes states that the list nodes would then lack
 }

@@ -35,6 +35,7 @@ func (c *Cluster) watchSecretKey(machine string, inUse []byte, folders func() []
 		isCleared := false // om may still have a report from before a restart of this machine
 		for range ticks.Every(ctx, noticeInterval) {
 			found := w.problems(ctx, folders())
+			// A problem is reported in every round. An empty report withdraws it, and is needed only once.
 			needsReport := found != nil || !isCleared
 			if needsReport && ctx.Err() == nil {
 				err := c.client.ReportProblems(ctx, "secret key of "+machine, found)
@@ -109,7 +110,7 @@ func (f *secretKeyFile) check() bool {
 	if !hasContent || !keyfile.Keeps(content, f.inUse) {
 		return false
 	}
-	if len(f.inUse) == 0 {
+	if len(f.inUse) == 0 { // the key could not be read at the start, so the first content stands for it
 		f.inUse = content
 	}
 	f.good = info

@@ -45,11 +45,13 @@ func sortKeyCopies(name, labelled string, disks []*Disk) keyCopies {
 			c.current = append(c.current, d)
 		case sum == recorded && labelled == "":
 			continue // the key was removed while this disk was absent, see dropRemovedKeys
-		case sum == recorded && !ranApart(d, disks, name): // the key was changed while this disk was absent
+		// The key was changed while this disk was absent. But if the disk has run without the others, its key may be
+		// the newer one.
+		case sum == recorded && !ranApart(d, disks, name):
 			c.unusable = append(c.unusable, d)
-		case isZeroed:
+		case isZeroed: // key files are text, so the sector is damaged
 			c.unusable = append(c.unusable, d)
-		default:
+		default: // edited by an operator, or damaged in another way
 			c.other = append(c.other, d)
 		}
 	}
@@ -59,7 +61,7 @@ func sortKeyCopies(name, labelled string, disks []*Disk) keyCopies {
 // ranApart reports whether a disk of a cluster's machine has last run without any of the disks that have another key.
 // Each disk can start that machine by itself, so their labels do not show which key is the newer one.
 func ranApart(d *Disk, all []*Disk, name string) bool {
-	if !d.label.hasLeftJournal() {
+	if !d.label.hasLeftJournal() { // the disk is not in a cluster
 		return false
 	}
 	for _, other := range all {
@@ -82,7 +84,8 @@ func chooseKey(name, labelled string, disks []*Disk) (key []byte, found bool, er
 	}
 	// No disk has the recorded key. The operator may have replaced it everywhere, and then the new files must agree.
 	candidates := c.changed(nil)
-	if len(candidates) == 0 { // the server that needs the key says what is wrong with it
+	// At most invalid files are left. Pass them on, so that the server that needs the key says what is wrong.
+	if len(candidates) == 0 {
 		candidates = c.other
 	}
 	switch {
@@ -141,6 +144,7 @@ func (c keyCopies) paths(disks []*Disk) string {
 
 // isOtherKey reports whether the content of a key file is valid, and is neither key nor a damaged copy of key.
 func isOtherKey(name string, content, key []byte) bool {
+	// The file of the master keys has its own format, so for that file the second result counts.
 	_, err := keyfile.ParseList(string(content))
 	if name == SSEKey {
 		_, err = sse.ParseKeyring(content)
@@ -148,6 +152,7 @@ func isOtherKey(name string, content, key []byte) bool {
 	if err != nil {
 		return false
 	}
+	// A flipped bit often turns one hex digit into another, which leaves the file valid.
 	return checksum(content) != checksum(key) && !differsInOneByte(content, key)
 }
 

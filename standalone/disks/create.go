@@ -21,9 +21,9 @@ import (
 
 func newID() string { return strings.ToLower(rand.Text()[:10]) }
 
-// create labels the disks of a new store, or of a store that had a single folder. It is safe to interrupt at any time:
-// after the first step a single-folder server refuses the folders, the first complete label is the commit point, and
-// the old om's state is deleted only after that point (see DropOldOM).
+// create labels the disks of a new store, or of a store that had a single folder. It is safe to interrupt at any time.
+// Once enrol has marked the folders, a single-folder server refuses them. The store exists as soon as beginJournal has
+// written one complete label, and only after that does DropOldOM delete the state of the former om.
 func (s *Set) create(ctx context.Context) error {
 	disks := s.all()
 	if err := s.checkInitialDisks(); err != nil {
@@ -35,7 +35,7 @@ func (s *Set) create(ctx context.Context) error {
 			return err
 		}
 	}
-	om, err := findOM(disks)
+	omDir, err := findOM(disks)
 	if err != nil {
 		return err
 	}
@@ -45,7 +45,7 @@ func (s *Set) create(ctx context.Context) error {
 	if err := onAll(ctx, s.o.patience, disks, (*Disk).eraseJournal); err != nil {
 		return err
 	}
-	return s.beginJournal(ctx, disks, om)
+	return s.beginJournal(ctx, disks, omDir)
 }
 
 // HasOnlyBegunToGrow reports whether a folder with the ListFile is still a whole store. No disk gets a state before
@@ -59,18 +59,19 @@ func HasOnlyBegunToGrow(dir string) bool {
 // enrol makes the disks the members of a first state, and writes the keys to them, but no labels yet.
 func (s *Set) enrol(ctx context.Context, disks []*Disk) error {
 	now := state{Store: newID()}
-	for _, d := range disks { // an interrupted attempt may have written a label
+	// An interrupted attempt may have written labels. Keep their store id, and do not use their generations again.
+	for _, d := range disks {
 		now.Store = cmp.Or(d.label.Store, now.Store)
 		now.Cluster = cmp.Or(now.Cluster, d.cluster)
-		s.auth.meet(d.label)
+		s.auth.noteReserved(d.label)
 	}
 	for _, d := range disks {
 		d.label = label{Disk: newID(), Reserved: d.label.Reserved, state: state{Store: now.Store}}
 		now.Members = append(now.Members, s.describe(d, Member{ID: d.label.Disk}))
 	}
 	s.auth.state = now
-	s.auth.open = true
-	if err := s.prepare(ctx, disks); err != nil {
+	s.auth.uncommitted = true
+	if err := s.distributeKeys(ctx, disks); err != nil {
 		return err
 	}
 	for _, d := range disks {
@@ -82,11 +83,11 @@ func (s *Set) enrol(ctx context.Context, disks []*Disk) error {
 	return nil
 }
 
-// checkInitialDisks returns an error unless all folders can be used to create a store. A folder that cannot be
-// read may as well have a store already, so the error does not speak of a new one.
+// checkInitialDisks returns an error unless all folders can be used to create a store.
 func (s *Set) checkInitialDisks() error {
 	for _, d := range s.all() {
 		err := d.Trouble()
+		// An empty folder may be a missing mount or a typing error, unless the operator has marked it as new.
 		if err == nil && d.isBlankAndUnmarked() {
 			err = cmp.Or(d.unmounted, s.checkNotMistyped(d))
 		}
@@ -141,7 +142,7 @@ func findOM(disks []*Disk) (string, error) {
 			"then start again", strings.Join(dirs, " "))
 	case len(dirs) == 1:
 		return dirs[0], checkOnlyOM(dirs[0])
-	case slices.ContainsFunc(disks, func(d *Disk) bool { return !d.blank() }):
+	case slices.ContainsFunc(disks, func(d *Disk) bool { return !d.blank() }): // objects, but no metadata
 		return "", ozerr.New(ozerr.Unavailable, "the disks with the metadata of this store are missing. "+
 			"Mount them, then start again. If they are lost for good, see docs/guides/disks.md")
 	}
@@ -184,7 +185,8 @@ func (s *Set) beginJournal(ctx context.Context, disks []*Disk, dir string) error
 	}
 	s.journal.last = s.journal.base()
 	s.journal.tail = logName(s.journal.last + 1)
-	clear(s.journal.current) // no copy has the tail yet, which step writes to those that are not current
+	// The copies still lack their first log file. Marking them as outdated makes step write that file.
+	clear(s.journal.current)
 	return s.step(ctx, s.auth.draft())
 }
 

@@ -150,6 +150,7 @@ func (d *Disk) giveUp() {
 	d.mu.Lock()
 	d.overdue++
 	d.mu.Unlock()
+	// Operations run in order, so this one runs when all pending ones have finished.
 	d.start(func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -157,8 +158,8 @@ func (d *Disk) giveUp() {
 	})
 }
 
-// wrote passes on the error of a write. Any error other than a full disk takes the disk out of use.
-func (d *Disk) wrote(err error) error {
+// failUnlessFull passes on the error of a write. Any error other than a full disk takes the disk out of use.
+func (d *Disk) failUnlessFull(err error) error {
 	if err != nil && !isFull(err) {
 		d.Fail(err)
 	}

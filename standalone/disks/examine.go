@@ -97,6 +97,7 @@ func (d *Disk) checkOwner() error {
 func (c *contents) checkNames() error {
 	for _, name := range c.others {
 		isReserved := name == labelFile || name == journalDir
+		// In a folder with data of a store, a file of this name is taken for the store's own, even if it is damaged.
 		isForeignList := name == ListFile && c.blank()
 		if isReserved || isForeignList {
 			return fmt.Errorf("it has %q, a name that the store needs for itself; use a new folder on that disk", name)
@@ -144,7 +145,8 @@ func (d *Disk) examine(o *Options) (err error) {
 	hasServer := has[oldOM] || has[firstDir]
 	if has[labelFile] || hasServer {
 		if err := d.claim(); errors.Is(err, syscall.EROFS) {
-			return errors.Join(err, d.read()) // for FoundReadOnly
+			// A read-only disk cannot be locked. It is read all the same, so that its datanode can serve reads.
+			return errors.Join(err, d.read())
 		} else if err != nil {
 			return err
 		}
@@ -182,11 +184,11 @@ func (d *Disk) noteStat() {
 // error at the end. A missing file is no error.
 func (d *Disk) read() (err error) {
 	read := func(name string) ([]byte, bool) {
-		content, failed := sectors.ReadFile(filepath.Join(d.Path, name))
-		if failed != nil && !errors.Is(failed, fs.ErrNotExist) {
-			err = failed
+		content, readErr := sectors.ReadFile(filepath.Join(d.Path, name))
+		if readErr != nil && !errors.Is(readErr, fs.ErrNotExist) {
+			err = readErr
 		}
-		return content, failed == nil
+		return content, readErr == nil
 	}
 	file, _ := read(labelFile)
 	d.label, _ = parseLabel(file)
@@ -201,9 +203,9 @@ func (d *Disk) read() (err error) {
 			d.keys[name] = key
 		}
 	}
-	hasOM, failed := presence.Exists(filepath.Join(d.Path, oldOM, "log"))
+	hasOM, readErr := presence.Exists(filepath.Join(d.Path, oldOM, "log"))
 	d.hasOM = hasOM
-	err = cmp.Or(err, failed)
+	err = cmp.Or(err, readErr)
 	// Errors are ignored here, because the datanode reports unreadable ids when it starts.
 	d.cluster, _ = datanode.ClusterOf(filepath.Join(d.Path, firstDir))
 	d.node, _ = datanode.IDOf(filepath.Join(d.Path, firstDir))
@@ -227,7 +229,7 @@ func (d *Disk) watch() {
 	examined := d.examined
 	before := d.stat
 	inUse := d.id != "" && d.ended == nil
-	wasUsed := d.id != ""
+	wasEverUsed := d.id != ""
 	d.mu.Unlock()
 	if !examined || !d.watching.CompareAndSwap(false, true) {
 		return
@@ -235,7 +237,8 @@ func (d *Disk) watch() {
 	go func() { // it may hang like an operation
 		defer d.watching.Store(false)
 		now := statWithAccess(d.Path)
-		if wasUsed { // the store's own writes change this time
+		// Differences that do not matter are left out of the comparison by copying the old values.
+		if wasEverUsed { // the store's own writes change this time
 			now.modified = before.modified
 		}
 		if inUse { // a new owner or mode matters only to a folder that could not be used
@@ -254,7 +257,7 @@ func (d *Disk) watch() {
 		}
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		d.changed = true
+		d.changed = true // the folder will be examined again
 	}()
 }
 

@@ -55,14 +55,14 @@ func (s *Set) checkNoneAdded(ctx context.Context) error {
 // searchPatterns returns the glob patterns that checkNoneAdded searches: paths that resemble the store's folders
 // (/mnt/*/data for /mnt/a/data and /mnt/b/data), all mount points, and the folders directly below mount points.
 func (s *Set) searchPatterns() []string {
-	like := strings.Split(s.o.Paths[0], "/")
-	other := strings.Split(s.o.Paths[len(s.o.Paths)-1], "/")
-	for i := range like {
-		if i >= len(other) || like[i] != other[i] {
-			like[i] = "*"
+	pattern := strings.Split(s.o.Paths[0], "/")
+	lastPath := strings.Split(s.o.Paths[len(s.o.Paths)-1], "/")
+	for i := range pattern {
+		if i >= len(lastPath) || pattern[i] != lastPath[i] {
+			pattern[i] = "*"
 		}
 	}
-	patterns := []string{strings.Join(like, "/")}
+	patterns := []string{strings.Join(pattern, "/")}
 	mounted, _ := os.ReadFile(mountsFile) // only Linux has it
 	for _, point := range mountPoints(string(mounted)) {
 		patterns = append(patterns, point, filepath.Join(point, "*"))
@@ -70,8 +70,9 @@ func (s *Set) searchPatterns() []string {
 	return patterns
 }
 
-// findLabels is an operation that searches the folders matching a glob pattern. It returns, by disk id, the
-// paths of disks that were added to a store that also used one of Options.Paths.
+// findLabels is an operation that searches the folders matching a glob pattern. It returns, by disk id, the paths of
+// disks that were added to a store that also used one of Options.Paths. The pattern is the Path of a Disk, so that the
+// search can be given up if it hangs.
 func (s *Set) findLabels(pattern *Disk) (map[string]string, error) {
 	paths := map[string]string{}
 	isNamed := func(m Member) bool { return slices.Contains(s.o.Paths, m.Path) }

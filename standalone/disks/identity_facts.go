@@ -11,11 +11,14 @@ import (
 	"strings"
 )
 
-// gatherIdentity returns the facts of the examined folders. labelled is empty if the store has no state yet. added has
-// the recorded paths of the added disks that have not been examined.
+// gatherIdentity collects the facts by which a start decides whether the folders are the same store as before, a moved
+// store, a copy, or a mixture. labelled is empty if the store has no state yet. added has the recorded paths of the
+// added disks that have not been examined.
 func (s *Set) gatherIdentity(ctx context.Context, labelled []*Disk, added []string) identityFacts {
 	folders := s.answering()
 	f := identityFacts{sameDisk: sameDiskIn(folders), machines: machinesIn(folders), stores: storesIn(folders)}
+	// earlierPath is "" for a disk that has not moved. A disk has stayed if its own label says so, and has moved if the
+	// newest label says so. Both can be true if a store and its copy are mixed.
 	for _, d := range labelled {
 		f.hasStayed = f.hasStayed || s.earlierPath(d, d.label.state) == ""
 		f.isMarked = f.isMarked || d.isCopy
@@ -23,6 +26,7 @@ func (s *Set) gatherIdentity(ctx context.Context, labelled []*Disk, added []stri
 			f.moved = d.Path + " was at " + earlier + " before"
 		}
 	}
+	// If the former paths still have the same disks, those are the originals, and these folders are copies.
 	f.originals, f.unnamed, f.hidden = s.lookAt(ctx, s.earlierPaths(labelled))
 	if len(labelled) == 0 {
 		return f
@@ -89,6 +93,7 @@ func machinesIn(folders []*Disk) string {
 func storesIn(folders []*Disk) string {
 	byStore := map[string][]string{}
 	byCluster := map[string][]string{}
+	// Two ids can show the difference: that of the store in a label, and that of the cluster in a datanode's files.
 	for _, d := range folders {
 		if d.label.Generation > 0 {
 			byStore[d.label.Store] = append(byStore[d.label.Store], d.Path)
@@ -167,6 +172,7 @@ func (s *Set) lookAt(ctx context.Context, paths []string) (twins, others, unread
 // hasTablesDir reports whether Options.TablesDir has metadata, or may have some once its disk is mounted or answers.
 func (s *Set) hasTablesDir(ctx context.Context) bool {
 	isMetadata := func(e os.DirEntry) bool { return e.Name() == oldOM || strings.HasPrefix(e.Name(), TablesPrefix) }
+	// Any error counts as "may have metadata": metadata was found, the disk is not mounted, or Do has timed out.
 	checkUnused := func() error {
 		entries, _ := os.ReadDir(s.o.TablesDir) // om cannot use an unreadable folder either
 		if slices.ContainsFunc(entries, isMetadata) {

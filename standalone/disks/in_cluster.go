@@ -102,7 +102,7 @@ func (s *Set) openInCluster(ctx context.Context, labelled []*Disk) error {
 	}
 	s.auth.state.Role = s.o.Role
 	s.auth.state.Cluster = s.o.Role.Cluster
-	return s.change(ctx, nil)
+	return s.change(ctx, nil) // writes the first labels
 }
 
 // JoinCluster records the role on the disks of a stopped server with a journal. Afterwards, the Set can only be closed.

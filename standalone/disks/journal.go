@@ -78,7 +78,9 @@ func (j Journal) lockDurable() error {
 }
 
 // durable reports whether the label is committed, and all copies that it names are current.
-func (s *Set) durable() bool { return !s.auth.open && len(s.copies()) == len(s.auth.state.Journal) }
+func (s *Set) durable() bool {
+	return !s.auth.uncommitted && len(s.copies()) == len(s.auth.state.Journal)
+}
 
 // copies returns the disks that the label names for the journal, and that work and are current.
 func (s *Set) copies() []*Disk { return s.journal.currentOf(s.working(s.auth.state.Journal)) }
@@ -103,7 +105,8 @@ func (j Journal) Bounds() (base, last uint64, err error) {
 	return base, last, err
 }
 
-// Append implements raftnode.Journal. After an error, the record may become durable later.
+// Append writes a record with the entries up to the index last to all copies, and returns when it is durable. baseDue
+// asks om for a new base. After an error, the record may still become durable later.
 func (j Journal) Append(last uint64, record []byte) (baseDue bool, err error) {
 	err = j.durably(func(files *journal) error {
 		if last <= files.last {
@@ -112,8 +115,9 @@ func (j Journal) Append(last uint64, record []byte) (baseDue bool, err error) {
 		if len(files.content) >= fileBytes {
 			baseDue = files.rotate()
 		}
-		// A new base replaces a file that is damaged in all copies. Ask for it once in each round of keepCopies.
-		if j.set.damagedAt.Load() > 0 && files.listed == files.last {
+		// A new base replaces a file that is damaged in all copies. Ask for it only with the first append after each
+		// periodic check of the copies, and not with every append.
+		if j.set.damagedAt.Load() > 0 && files.lastChecked == files.last {
 			baseDue = true
 		}
 		name := files.tail
@@ -121,16 +125,18 @@ func (j Journal) Append(last uint64, record []byte) (baseDue bool, err error) {
 		files.content = appendRecord(files.content, name, last, record)
 		files.last = last
 		added := files.content[offset:]
-		mayUseBallast := last <= files.startEnds // see entriesOfAStart
+		// A new om serves no reads without its first entries, so these may use the space set aside for a full disk.
+		mayUseBallast := last <= files.startEnds
 		copies := j.set.copies()
-		calls := j.set.beginAppends(copies)
+		calls := j.set.beginAppends(copies) // measures the writes, to find a slow disk
+		// A failed write is no error here. durably waits until that copy is repaired or has left the labels.
 		j.set.onCopies(j.ctx, copies, func(d *Disk) (err error) {
 			defer func() { calls[d].End(len(added), err == nil) }()
 			write := func() error { return d.appendLog(name, added, offset) }
 			if mayUseBallast {
-				return d.wrote(ballast.Retry(filepath.Join(d.Path, journalDir), write))
+				return d.failUnlessFull(ballast.Retry(filepath.Join(d.Path, journalDir), write))
 			}
-			return d.wrote(write())
+			return d.failUnlessFull(write())
 		})
 		return nil
 	})
@@ -143,19 +149,22 @@ func (j *journal) rotate() (baseDue bool) {
 	j.tail = logName(j.last + 1)
 	j.content = nil
 	baseBytes, logBytes := j.sizes()
-	growth := logBytes - j.asked
+	growth := logBytes - j.logBytesAtRequest
+	// The threshold grows with the base, because a larger base costs more to write.
 	if growth < max(minLog, baseBytes/logShare) {
 		return false
 	}
-	j.asked = logBytes
+	j.logBytesAtRequest = logBytes
 	return true
 }
 
 // appendLog is an operation that writes a record to a log file, which it creates for the first record.
 func (d *Disk) appendLog(name string, record []byte, offset int) (err error) {
 	if offset == 0 {
+		// This is the last chance to notice that another program has replaced the previous file.
 		d.noteReplacedLog()
 		d.closeLog()
+		// The file gets its full size at once, so that later syncs need not update the file system's metadata.
 		return d.store(name, padded(record))
 	}
 	if d.log == nil {
@@ -192,13 +201,14 @@ func (j Journal) Records(index uint64) ([][]byte, error) {
 	return m.data, err
 }
 
-// BasePart implements raftnode.Journal.
+// BasePart returns part n of the newest base, or of the previous base. The result is empty after the last part.
 func (j Journal) BasePart(previous bool, n int) ([]byte, error) {
 	m, err := j.read(func(files *journal) string {
 		base := files.base()
 		if previous {
 			base = files.previousBase()
 		}
+		// The name of the last part has a suffix, and the caller does not know which part is the last.
 		for _, name := range []string{partName(base, n), partName(base, n) + lastPart} {
 			if files.files[name] > 0 {
 				return name
@@ -209,17 +219,18 @@ func (j Journal) BasePart(previous bool, n int) ([]byte, error) {
 	return slices.Concat(m.data...), err
 }
 
-// read returns the file whose name choose returns. The result is empty if the name is "".
+// read returns a file of the journal, merged from its copies, and repairs damaged copies. choose runs under the
+// journal's lock, and returns the file's name. The result is empty if there is no such file.
 func (j Journal) read(choose func(*journal) string) (m merged, err error) {
 	var name string
 	var size int64
 	var sources []*Disk
 	err = j.durably(func(files *journal) error {
 		name = choose(files)
-		if name == files.tail { // it is in memory
+		if name == files.tail { // the newest log file is in memory
 			m, _ = merge(name, [][]byte{files.content})
 		}
-		size = files.files[name] // 0 for the tail
+		size = files.files[name] // 0 for the tail and for an unknown name, so no disk is read
 		sources = j.set.copies()
 		return nil
 	})
@@ -267,18 +278,19 @@ func (s *Set) addBasePart(ctx context.Context, index uint64, n int, part []byte,
 		}
 		files.trim() // drop the leftovers of an earlier attempt
 		if !s.hasSpaceForBase() {
-			files.dropPrevious() // for the next attempt
+			files.dropPrevious() // deleting the previous base frees space for the next attempt
 			s.prune(s.copies())
 			return errNoSpaceForBase
 		}
 	}
 	content := appendRecord(nil, name, index, part)
 	copies := s.copies()
-	if len(copies) < len(s.auth.state.Journal) { // the absent disk could return and still count as current
+	// The labels still name a disk that would miss this part. If it returned, its copy would pass for complete.
+	if len(copies) < len(s.auth.state.Journal) {
 		return errors.New("a disk with the metadata has just dropped out")
 	}
 	err := onAll(ctx, s.o.patience, copies, func(d *Disk) error {
-		return d.wrote(d.store(name, content))
+		return d.failUnlessFull(d.store(name, content))
 	})
 	if err == nil {
 		files.files[name] = int64(len(content))
@@ -293,14 +305,16 @@ func (s *Set) addBasePart(ctx context.Context, index uint64, n int, part []byte,
 	return err
 }
 
-// noteCompleteBase ends the request for a new base. The caller has not trimmed the journal yet.
+// noteCompleteBase resets the two reasons to ask om for a base, growth and damage, once the base at index is complete.
+// The caller has not trimmed the journal yet.
 func (s *Set) noteCompleteBase(index uint64) {
 	isDamaged := s.damagedAt.Load() > 0
 	if isDamaged || !s.hasSpaceForBase() { // the previous base is of no use, or the next base needs its space
 		s.journal.dropPrevious()
 	}
-	s.journal.asked = 0
-	if index > s.damagedAt.Load() { // an earlier base may itself have lost parts
+	s.journal.logBytesAtRequest = 0
+	// Only a base from after the discovery of the damage repairs it. An earlier one may itself have lost parts.
+	if index > s.damagedAt.Load() {
 		s.damagedAt.Store(0)
 	}
 }

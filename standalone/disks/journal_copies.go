@@ -51,8 +51,8 @@ func (d *Disk) listJournal() (map[string]int64, error) {
 	return sizes, nil
 }
 
-// readCopies reads a file from each of the disks, and merges the copies. An unreadable copy counts as
-// empty. bad reports damage that no copy can make up for; see merge.
+// readCopies reads a journal file from each of the disks. all has each disk's content, and m the file that is merged
+// from them. An unreadable copy counts as empty. bad reports that a record in the middle is damaged in all copies.
 func (s *Set) readCopies(ctx context.Context, disks []*Disk, name string) (all []outcome[[]byte], m merged, bad bool) {
 	all = each(ctx, s.o.patience, unhurried, disks, func(d *Disk) ([]byte, error) {
 		return uncached.ReadFileIn(d.root, filepath.Join(journalDir, name))
@@ -73,6 +73,7 @@ func (s *Set) openJournal(ctx context.Context, copies []*Disk) error {
 	if len(names) == 0 || !isLog(names[len(names)-1]) {
 		return errNoJournal
 	}
+	// Where the copies of a finished file differ in size, its records show the true size.
 	for i, name := range names[:len(names)-1] {
 		if !unequal[name] {
 			continue
@@ -88,6 +89,7 @@ func (s *Set) openJournal(ctx context.Context, copies []*Disk) error {
 	}
 	delete(files, tail)
 	first, _ := indexOf(tail)
+	// A tail without records ends just before the first index, which is in its name.
 	s.journal = journal{files: files, tail: tail, content: m.content, last: max(m.last, first-1),
 		current: map[*Disk]bool{}}
 	s.journal.forgetBrokenBases()
@@ -140,7 +142,7 @@ func (s *Set) load(ctx context.Context, sources []*Disk, name string, size int64
 
 func (s *Set) put(ctx context.Context, d *Disk, name string, content []byte) error {
 	return onAll(ctx, s.o.patience, []*Disk{d}, func(d *Disk) error {
-		return d.wrote(d.store(name, content))
+		return d.failUnlessFull(d.store(name, content))
 	})
 }
 
@@ -148,7 +150,9 @@ func (s *Set) put(ctx context.Context, d *Disk, name string, content []byte) err
 func (s *Set) copyFiles(ctx context.Context, to *Disk, sources []*Disk, files map[string]int64) error {
 	listed := each(ctx, s.o.patience, unhurried, []*Disk{to}, func(d *Disk) (map[string]int64, error) {
 		sizes, err := d.listJournal()
-		return sizes, d.wrote(err) // otherwise the disk would be mistaken for a full disk
+		// A failed listing takes the disk out of use, like a failed write. A disk that stays in use without a complete
+		// copy would be taken for full.
+		return sizes, d.failUnlessFull(err)
 	})[0]
 	if listed.err != nil {
 		return listed.err
@@ -178,8 +182,10 @@ func (s *Set) completeCopies(ctx context.Context, disks []*Disk) []*Disk {
 		if j.current[d] {
 			continue
 		}
-		// If a file is damaged in all copies, this disk is no worse than the others. A new base repairs the damage.
+		// First copy the finished files. The newest log file, the tail, follows below from memory.
 		err := s.copyFiles(ctx, d, s.working(s.auth.state.Journal), j.files)
+		// If a file is damaged in all copies, a disk that already holds the journal is no worse than the others, and
+		// keeps its copy. Noting the damage asks om for a new base, which repairs it.
 		if errors.Is(err, errDamaged) && slices.Contains(s.auth.state.Journal, d.ID()) {
 			s.damagedAt.Store(j.last)
 			err = nil
@@ -215,7 +221,7 @@ func (d *Disk) storeTail(name string, content []byte) error {
 			err = syncFile(d.root, path)
 		}
 	}
-	return d.wrote(err)
+	return d.failUnlessFull(err)
 }
 
 func (j *journal) currentOf(disks []*Disk) []*Disk {
@@ -259,9 +265,9 @@ func (d *Disk) eraseJournal() error {
 		return nil
 	}
 	if err := d.root.RemoveAll(journalDir); err != nil {
-		return d.wrote(err)
+		return d.failUnlessFull(err)
 	}
-	return d.wrote(syncFile(d.root, "."))
+	return d.failUnlessFull(syncFile(d.root, "."))
 }
 
 // addCopies copies the journal to more disks until there are enough copies. leaving is the id of a disk whose copy does
@@ -286,11 +292,13 @@ func (s *Set) addCopies(ctx context.Context, leaving string) error {
 			s.writing.Unlock()
 			return nil
 		}
-		var erased error
-		to.start(func() { erased = to.eraseJournal() }) // before replaceCopies can choose the same disk
+		var eraseErr error
+		// Queue the erasure of any old copy under the lock. Later, it could destroy a copy that replaceCopies has made
+		// on the same disk.
+		to.start(func() { eraseErr = to.eraseJournal() })
 		s.writing.Unlock()
 		// The operations of a disk run in order, so this waits for the erasure.
-		if err := onAll(ctx, s.o.patience, []*Disk{to}, func(*Disk) error { return erased }); err != nil {
+		if err := onAll(ctx, s.o.patience, []*Disk{to}, func(*Disk) error { return eraseErr }); err != nil {
 			return err
 		}
 		err := s.copyFiles(ctx, to, sources, files)
@@ -312,7 +320,9 @@ func (s *Set) addCopies(ctx context.Context, leaving string) error {
 	}
 }
 
-// nextCopy returns the disk with the most free space for another copy, nil if none is needed or possible now.
+// nextCopy returns the disk with the most free space for another copy, nil if none is needed or possible now. leaving
+// is the id of a disk whose copy does not count, or "". It also records whether space is lacking, because the store
+// then refuses changes. The caller holds s.writing.
 func (s *Set) nextCopy(leaving string) (to *Disk) {
 	now := s.auth.state.clone()
 	now.drop(leaving)
@@ -320,20 +330,21 @@ func (s *Set) nextCopy(leaving string) (to *Disk) {
 	if len(candidates) > 0 {
 		if best := mostFreeSpace(candidates); s.journal.fitsOn(best) {
 			to = best
-			s.journal.freeSpaceOn(to)
-			delete(s.journal.current, to)
+			s.journal.freeSpaceOn(to)     // drops the previous base if that would not fit too
+			delete(s.journal.current, to) // whatever the disk has of the journal will be erased
 		}
 	}
 	hasTooFewCopies := len(now.Journal) < s.fewestCopies(now)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.noSpaceForCopy = to == nil && len(candidates) > 0
-	s.short = s.noSpaceForCopy && hasTooFewCopies
+	s.tooFewCopies = s.noSpaceForCopy && hasTooFewCopies
 	return to
 }
 
 // candidatesForCopy returns the spare disks of which one should get a copy of the journal, if a copy is needed. Only a
-// quick disk can relieve a slow one, but any disk is better than a missing copy.
+// quick disk can relieve a slow one, but any disk is better than a missing copy. There are no candidates while the
+// existing copies or the labels are not up to date.
 func (s *Set) candidatesForCopy(now state) (candidates []*Disk) {
 	wanted := wantedCopies(len(now.Members), s.o.Parity)
 	if s.durable() && len(s.quick(s.working(now.Journal))) < wanted {
@@ -370,7 +381,8 @@ func (s *Set) keepCopies(ctx context.Context) {
 	due := time.Now().Add(firstScrub)
 	backoff := ticks.Backoff{First: tendInterval, Longest: shortestPause}
 	for ticks.Sleep(ctx, backoff.Next()) {
-		err := s.addCopies(ctx, "") // first, because each step may wait for an append on a slow disk
+		// Copying comes first, because it relieves a slow disk, and every call here may have to wait for that disk.
+		err := s.addCopies(ctx, "")
 		s.findDeleted(ctx)
 		if err == nil && time.Now().After(due) {
 			due = time.Now().Add(scrubInterval)
@@ -402,27 +414,28 @@ func (s *Set) findDeleted(ctx context.Context) {
 		return
 	}
 	defer s.writing.Unlock()
-	if s.journal.listed == s.journal.last || !s.durable() {
+	// Skip the check if no entry is new, or while the labels or the copies are being brought up to date anyway.
+	if s.journal.lastChecked == s.journal.last || !s.durable() {
 		return
 	}
-	var again atomic.Bool
+	var mustRepeat atomic.Bool
 	names := s.journal.names()
 	s.onCopies(ctx, s.copies(), func(d *Disk) error {
 		err := d.checkFiles(names)
 		lacksDescriptors := errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 		if lacksDescriptors || errors.Is(err, syscall.ENOMEM) {
-			again.Store(true) // that says nothing about the disk
+			mustRepeat.Store(true) // that says nothing about the disk
 			return nil
 		}
 		if !errors.Is(err, fs.ErrNotExist) {
-			return d.wrote(err)
+			return d.failUnlessFull(err)
 		}
 		s.o.Log.Warn().Err(err).Str("folder", d.Path).
 			Msg("files of the metadata were deleted or replaced, and are written again")
 		return err // the copy is no longer current, so settle completes it
 	})
-	if !again.Load() {
-		s.journal.listed = s.journal.last
+	if !mustRepeat.Load() {
+		s.journal.lastChecked = s.journal.last
 	}
 	if !s.durable() {
 		_ = s.settle(ctx, nil) // tend tries again, and keeps the error
@@ -434,7 +447,7 @@ func (s *Set) findDeleted(ctx context.Context) {
 func (d *Disk) checkFiles(names []string) error {
 	d.noteReplacedLog()
 	if d.logReplaced {
-		d.logReplaced = false
+		d.logReplaced = false // it is reported only once
 		return fmt.Errorf("a log file was replaced: %w", fs.ErrNotExist)
 	}
 	dir, err := d.root.Open(journalDir)
@@ -442,10 +455,10 @@ func (d *Disk) checkFiles(names []string) error {
 		return err
 	}
 	defer dir.Close()
-	has, err := dir.Readdirnames(0)
-	slices.Sort(has)
+	present, err := dir.Readdirnames(0)
+	slices.Sort(present)
 	for _, name := range names {
-		if _, found := slices.BinarySearch(has, name); !found && err == nil {
+		if _, found := slices.BinarySearch(present, name); !found && err == nil {
 			return fmt.Errorf("%s: %w", name, fs.ErrNotExist)
 		}
 	}

@@ -23,13 +23,13 @@ import (
 // A file is a sequence of records. A record consists of recordMagic, a CRC32C u32, the length u32 of its data, the
 // index u64 of its last entry, and the data. The checksum also covers the file's name and the record's offset.
 type journal struct {
-	files   map[string]int64 // sizes of all files but the tail
-	tail    string           // name of the newest log file
-	content []byte           // of the tail
-	last    uint64           // index of the last entry
-	listed  uint64           // the value of last when findDeleted most recently checked the copies
-	current map[*Disk]bool   // the copies that are up to date and synced
-	asked   int64            // size of the log when a new base was last asked for
+	files             map[string]int64 // sizes of all files but the tail
+	tail              string           // name of the newest log file
+	content           []byte           // of the tail
+	last              uint64           // index of the last entry
+	lastChecked       uint64           // the value of last when findDeleted most recently checked the copies
+	current           map[*Disk]bool   // the copies that are up to date and synced
+	logBytesAtRequest int64            // size of the log when a new base was last asked for
 
 	startEnds uint64 // index of the last entry that may use ballast
 }
@@ -214,7 +214,8 @@ func (j *journal) dropPrevious() {
 	})
 }
 
-// filesFrom returns the files of a base, of the log after it, and of the newest complete base.
+// filesFrom returns the sizes of the files that are needed from the base with this index on: that base, the log after
+// it, and the newest complete base.
 func (j *journal) filesFrom(base uint64) map[string]int64 {
 	files := maps.Clone(j.files)
 	first := j.logWith(base + 1)
@@ -222,7 +223,7 @@ func (j *journal) filesFrom(base uint64) map[string]int64 {
 	newest := basePrefix(j.base())
 	maps.DeleteFunc(files, func(name string, _ int64) bool {
 		if isLog(name) {
-			return name < first
+			return name < first // names sort by their index
 		}
 		return !strings.HasPrefix(name, oldest) && !strings.HasPrefix(name, newest)
 	})

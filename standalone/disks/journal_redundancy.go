@@ -36,6 +36,8 @@ func (s *Set) spares(now state) []*Disk {
 func (s *Set) replaceCopies(ctx context.Context, next state, kept []*Disk) ([]*Disk, error) {
 	working := s.working(next.voters())
 	named := s.working(common(next.Journal, s.auth.state.Journal)) // a working disk that is not in kept is full
+	// A full disk must be replaced, so as many copies are needed as named disks still work, up to the wanted number. A
+	// failed disk must be replaced only if the copies would fall below fewestCopies.
 	needed := max(s.fewestCopies(next), min(len(named), wantedCopies(len(next.Members), s.o.Parity)))
 	spares := slices.DeleteFunc(s.spares(next), func(d *Disk) bool { return !s.journal.fitsOn(d) })
 	for len(kept) < max(needed, 2) && len(spares) > 0 {
@@ -43,11 +45,11 @@ func (s *Set) replaceCopies(ctx context.Context, next state, kept []*Disk) ([]*D
 		if !canReachNeeded || ctx.Err() != nil {
 			break
 		}
-		s.journal.dropPrevious() // writes wait for this copy
+		s.journal.dropPrevious() // writes wait for this copy, so leave out the previous base
 		to := mostFreeSpace(spares)
 		spares = slices.DeleteFunc(spares, func(d *Disk) bool { return d == to })
 		// After a change that has failed halfway, some labels may name this copy already, so it must not be erased.
-		proposed := s.auth.open && s.journal.current[to]
+		proposed := s.auth.uncommitted && s.journal.current[to]
 		delete(s.journal.current, to)
 		if proposed || onAll(ctx, s.o.patience, []*Disk{to}, (*Disk).eraseJournal) == nil {
 			kept = append(kept, s.completeCopies(ctx, []*Disk{to})...)

@@ -24,7 +24,8 @@ func (s *Set) nodesOf(d *Disk) []string {
 	return nil
 }
 
-// beginAppends begins to measure an append on each of the disks, except those that may have to spin up first.
+// beginAppends begins to measure an append on each of the disks, except those that may have to spin up first. The times
+// show whether a disk is far slower than the others. The outlier watch knows a disk by its first datanode.
 func (s *Set) beginAppends(disks []*Disk) map[*Disk]outlier.Call {
 	w := s.outliers.Load()
 	calls := map[*Disk]outlier.Call{}

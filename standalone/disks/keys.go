@@ -36,7 +36,8 @@ func checksum(key []byte) string {
 // chooseKeys finds the right content of each key file, and lets Options.Keys add those that are missing.
 func (s *Set) chooseKeys(disks []*Disk) error {
 	s.keys = map[string][]byte{}
-	if s.o.Role != nil { // keys in a blank folder are left over from an interrupted attempt
+	// On a machine of a cluster, keys in a blank folder are left over from an interrupted start, and do not count.
+	if s.o.Role != nil {
 		disks = slices.DeleteFunc(slices.Clone(disks), func(d *Disk) bool { return d.blank() })
 	}
 	for _, name := range keyFiles() {
@@ -66,7 +67,8 @@ func (s *Set) chooseKeys(disks []*Disk) error {
 // isGiven reports whether a key file only repeats a setting, so that operators do not change the file.
 func (s *Set) isGiven(name string) bool { return s.o.Role != nil && name == AdminKey }
 
-// checkKeysUnchanged returns an error if furnish would overwrite a key that an operator has put on a returning disk.
+// checkKeysUnchanged returns an error if writeKeyFiles would overwrite a key that an operator has put on a returning
+// disk.
 func (s *Set) checkKeysUnchanged(d *Disk) error {
 	for name, inUse := range s.keys {
 		own := d.keys[name]
@@ -75,7 +77,9 @@ func (s *Set) checkKeysUnchanged(d *Disk) error {
 			continue
 		}
 		wasEdited := checksum(own) != recorded
-		ranAlone := d.label.hasLeftJournal() && len(common(d.label.InUse, s.committed().InUse)) == 0 // see ranApart
+		// In a cluster, any one disk can start its machine. If this disk last ran without all those that are in use
+		// now, it may have got a newer key then, although its own label agrees with the file.
+		ranAlone := d.label.hasLeftJournal() && len(common(d.label.InUse, s.committed().InUse)) == 0
 		mayBeNewer := wasEdited || ranAlone
 		if mayBeNewer && isOtherKey(name, own, inUse) {
 			return fmt.Errorf("its %s was changed, and is not the key in use; "+
@@ -85,15 +89,16 @@ func (s *Set) checkKeysUnchanged(d *Disk) error {
 	return nil
 }
 
-// furnish is an operation that writes the ListFile and the key files to a disk.
-func (s *Set) furnish(d *Disk) error {
+// writeKeyFiles is an operation that writes the ListFile and the key files to a disk.
+func (s *Set) writeKeyFiles(d *Disk) error {
 	if err := d.claim(); err != nil {
 		return err
 	}
 	if err := cmp.Or(s.dropKeyCopies(d), s.dropRemovedKeys(d)); err != nil {
 		return err
 	}
-	if err := s.writeListFile(d); err != nil { // first, because it shows that the other files are the store's
+	// The ListFile is written before the keys. After a crash, it shows that the files in the folder are the store's.
+	if err := s.writeListFile(d); err != nil {
 		return err
 	}
 	if d.markedNew {
@@ -169,11 +174,12 @@ func (s *Set) dropRemovedKeys(d *Disk) error {
 // outvoted returns the name under which a key file is set aside.
 func outvoted(name string) string { return fmt.Sprintf("%s.outvoted-%d", name, time.Now().Unix()) }
 
-// replaceKey is an operation that writes a key to a disk. A damaged or outdated file is kept under another name.
-func (s *Set) replaceKey(d *Disk, name string, own []byte, has bool) error {
-	if has && !s.isGiven(name) {
+// replaceKey is an operation that writes the key in use to a disk. If the disk has a damaged or outdated file (hasOld),
+// its content old is kept under another name, unless the file only repeats a setting.
+func (s *Set) replaceKey(d *Disk, name string, old []byte, hasOld bool) error {
+	if hasOld && !s.isGiven(name) {
 		aside := outvoted(name)
-		if err := replaceFile(d.root, aside, own); err != nil {
+		if err := replaceFile(d.root, aside, old); err != nil {
 			return err
 		}
 		s.o.Log.Error().Str("file", filepath.Join(d.Path, name)).Str("kept_as", aside).

@@ -124,7 +124,9 @@ func (s *state) retire(id, successor string) {
 	if m == nil {
 		return
 	}
-	// A voter cannot go on alone without Recover, so every generation of the present recovery is this store's.
+	// until is the newest label that this store can have written to the disk. A later one shows that the disk has run
+	// as a separate store. A voter could do that only after a new recovery, so any generation of the present recovery
+	// is fine.
 	until := version{Recovery: s.Recovery, Generation: math.MaxUint64}
 	if m.Lost != nil {
 		until = *m.Lost

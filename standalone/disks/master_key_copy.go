@@ -30,7 +30,7 @@ func CopyMasterKeys(folder *os.Root, inUse []byte, log zerolog.Logger) error {
 	old, err := folder.ReadFile(KeyCopy(SSEKey))
 	dropped := keyfile.Dropped(inUse, old)
 	switch {
-	case bytes.Equal(old, inUse) && !isPublic(folder, KeyCopy(SSEKey)):
+	case bytes.Equal(old, inUse) && !isPublic(folder, KeyCopy(SSEKey)): // a public copy is rewritten as private
 		return nil
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		saved := fmt.Sprintf("%s.removed-unreadable-%d", SSEKey, time.Now().UnixNano())

@@ -31,7 +31,7 @@ var (
 func (s *Set) Run(ctx context.Context) {
 	var copying sync.WaitGroup
 	defer copying.Wait()
-	if s.o.Role == nil {
+	if s.o.Role == nil { // a machine of a cluster has no journal
 		copying.Go(func() { s.keepCopies(ctx) })
 	}
 	for range ticks.Every(ctx, tendInterval) {
@@ -83,21 +83,21 @@ func (s *Set) tend(ctx context.Context) error {
 		}
 	}
 	for _, d := range s.answering() {
-		if d.ID() == "" {
+		if d.ID() == "" { // examined, but not admitted yet
 			s.admit(ctx, d)
 		}
 	}
 	err := s.change(ctx, func(next *state) {
 		next.TablesDir = s.o.TablesDir
 		for i, m := range next.Members {
-			for _, d := range s.working([]string{m.ID}) {
+			for _, d := range s.working([]string{m.ID}) { // one disk or none
 				next.Members[i] = s.describe(d, m)
 			}
 		}
 	})
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.stuck = err
+	s.stuck = err // while this is set, the store refuses changes
 	return err
 }
 
@@ -106,7 +106,7 @@ func (s *Set) describe(d *Disk, m Member) Member {
 	m.Path = d.Path
 	m.Mount = d.mount
 	m.Added = !slices.Contains(s.o.Paths, d.Path)
-	m.Lost = nil
+	m.Lost = nil // a disk that a recovery has given up gets its vote back
 	if m.Nodes == nil && d.node != "" {
 		m.Nodes = []string{d.node}
 	}
@@ -115,38 +115,41 @@ func (s *Set) describe(d *Disk, m Member) Member {
 
 // admit decides whether an examined folder returns as a member disk, joins as a new member, or stays unused.
 func (s *Set) admit(ctx context.Context, d *Disk) {
-	why := s.checkReturn(ctx, d)
-	if why == nil {
+	refusal := s.checkReturn(ctx, d)
+	if refusal == nil {
 		if err := s.equip(ctx, d, d.label.Disk); err != nil {
 			d.Fail(err)
 		}
 		return
 	}
-	// The folder may still join under a new id, and replace the missing disk old. It does if a case below clears why.
+	// The folder cannot return under an old id. But if a case below clears the refusal, it joins under a new id, and
+	// replaces the missing member old, if there is one.
 	old := s.missing(func(m Member) bool { return slices.Contains(m.Nodes, d.node) })
 	if old == "" {
 		old = s.predecessor(d)
 	}
 	now := s.committed()
 	switch former := now.former(&d.contents); {
-	case former != nil && former.Successor != "": // the successor may be a mistake, or may not be filled yet
-		why = s.checkAddable(d)
+	// A replaced disk is back. Its data may be needed, because its successor may be a mistake or not filled yet.
+	case former != nil && former.Successor != "":
+		refusal = s.checkAddable(d)
 	case d.label.Generation > 0: // its label is intact, so the refusal of checkReturn stands
-	case d.isBlankAndUnmarked() && now.vacated(d.Path): // it may have been erased to be given away
-		why = errVacated
-	case d.blank() && !d.minIO:
-		why = cmp.Or(d.checkEmpty(), checkFillable(d, s.InUse(), now.Members), d.checkOwner())
+	case d.isBlankAndUnmarked() && now.vacated(d.Path): // a removed disk, perhaps erased to be given away
+		refusal = errVacated
+	case d.blank() && !d.minIO: // a new, empty disk
+		refusal = cmp.Or(d.checkEmpty(), checkFillable(d, s.InUse(), now.Members), d.checkOwner())
 	case old != "": // its label is damaged, or it was missing when the store got its labels
-		why = s.checkAddable(d)
+		refusal = s.checkAddable(d)
 	}
-	if why != nil {
-		d.end(why, untilChanged)
+	if refusal != nil {
+		d.end(refusal, untilChanged)
 	} else if err := s.join(ctx, d, old); err != nil {
 		d.Fail(err)
 	}
 }
 
-// checkReturn returns nil if d is a member disk and no other folder is in use as the same member.
+// checkReturn returns nil if d may return under its old id: it is a member disk, has not run as a separate store, and
+// no other folder is in use as the same member.
 func (s *Set) checkReturn(ctx context.Context, d *Disk) error {
 	if err := s.writing.LockContext(ctx); err != nil {
 		return err
@@ -161,7 +164,7 @@ func (s *Set) checkReturn(ctx context.Context, d *Disk) error {
 	if s.auth.state.hasForkedFrom(d.label) {
 		return errDiverged
 	}
-	s.auth.meet(d.label)
+	s.auth.noteReserved(d.label) // a generation that this disk has reserved must not be used again
 	return nil
 }
 
@@ -174,9 +177,9 @@ func (s *Set) checkLabel(l label) error {
 	switch {
 	case l.Store != now.Store:
 		return errForeign
-	case m == nil && !slices.Contains(now.Before, l.Disk):
+	case m == nil && !slices.Contains(now.Before, l.Disk): // a disk whose removal is unfinished still counts
 		return errRemoved
-	case l.Recovery > now.Recovery, s.isAhead(l):
+	case l.Recovery > now.Recovery, s.isAhead(l): // this server has never written such a label
 		return errDiverged
 	case missedRecovery && l.compare(*m.Lost) > 0: // another server has written the label since the disk was given up
 		return errDiverged
@@ -187,6 +190,7 @@ func (s *Set) checkLabel(l label) error {
 // checkAddable returns an error if a folder has data that must not become part of the store.
 func (s *Set) checkAddable(d *Disk) error {
 	now := s.committed()
+	// Generation 0 means that the folder has no usable label.
 	switch former := now.former(&d.contents); {
 	case d.minIO:
 		return errMinIO
@@ -201,7 +205,7 @@ func (s *Set) checkAddable(d *Disk) error {
 	case former == nil:
 		return errors.New("it has data from before a recovery, which may not fit the store; " +
 			"keep the disk while \"ozone admin status\" says that objects are missing")
-	case d.label.compare(former.Until) > 0:
+	case d.label.compare(former.Until) > 0: // the label is newer than any that this store has written to the disk
 		return errDiverged
 	}
 	for _, m := range now.Members {
@@ -243,7 +247,7 @@ func (s *Set) equip(ctx context.Context, d *Disk, id string) error {
 	if err := s.checkKeysUnchanged(d); err != nil {
 		return err
 	}
-	err := onAll(ctx, s.o.patience, []*Disk{d}, s.furnish)
+	err := onAll(ctx, s.o.patience, []*Disk{d}, s.writeKeyFiles)
 	if err == nil {
 		d.become(id)
 	}
@@ -257,24 +261,27 @@ func (s *Set) join(ctx context.Context, d *Disk, old string) error {
 		return ozerr.New(ozerr.InvalidRequest, "a store has at most %d disks", Most)
 	}
 	id := newID()
-	var was Former // stays empty unless the disk has been in the store before
+	var earlier Former // stays empty unless the disk has been in the store before
 	if former := s.committed().former(&d.contents); former != nil {
-		was = *former
+		earlier = *former
 	}
 	d.label = label{Disk: id, state: state{Store: s.committed().Store}}
 	if err := s.equip(ctx, d, id); err != nil {
 		return err
 	}
 	err := s.change(ctx, func(next *state) {
-		next.Former = slices.DeleteFunc(next.Former, func(f Former) bool { return f.ID == was.ID })
-		if m := next.member(old); m != nil && slices.Contains(m.Nodes, d.node) { // only its label was damaged
+		next.Former = slices.DeleteFunc(next.Former, func(f Former) bool { return f.ID == earlier.ID })
+		// If the folder has the datanode of old, it is the same disk with a damaged label. Then old is dropped without
+		// becoming a former disk, and retire finds nothing to do.
+		if m := next.member(old); m != nil && slices.Contains(m.Nodes, d.node) {
 			next.drop(old)
 		}
 		next.retire(old, id)
-		next.Members = append(next.Members, s.describe(d, Member{ID: id, Nodes: was.Nodes, Returned: was.ID != ""}))
+		joining := Member{ID: id, Nodes: earlier.Nodes, Returned: earlier.ID != ""}
+		next.Members = append(next.Members, s.describe(d, joining))
 	})
 	if err == nil {
-		s.o.Log.Warn().Str("folder", d.Path).Bool("returned", was.ID != "").Msg("a disk has joined the store")
+		s.o.Log.Warn().Str("folder", d.Path).Bool("returned", earlier.ID != "").Msg("a disk has joined the store")
 	}
 	return err
 }
@@ -317,7 +324,7 @@ func (s *Set) Add(ctx context.Context, path string, force bool) error {
 		err = ozerr.Wrap(ozerr.InvalidRequest, err, "the folder cannot be used")
 	}
 	if err != nil {
-		d.Fail(err) // if it owns its path by now, the folder is tried again
+		d.Fail(err) // releases the folder; if add has registered d, the folder is tried again later
 	}
 	return err
 }
@@ -331,6 +338,7 @@ func (s *Set) add(ctx context.Context, d *Disk, force bool) error {
 	case errors.Is(err, errDiverged), errors.Is(err, errClone):
 		return ozerr.New(ozerr.InvalidRequest, "%s cannot be used: %v", d.Path, err)
 	}
+	// Any other error only says that the folder is no member, so it may still join as a new disk.
 	if err := s.checkAddable(d); err != nil {
 		return ozerr.New(ozerr.InvalidRequest, "%s cannot be used: %v", d.Path, err)
 	}
@@ -359,7 +367,8 @@ func (s *Set) Remove(ctx context.Context, id string) error {
 	if err := s.addCopies(ctx, id); err != nil {
 		return err
 	}
-	if err := s.change(ctx, func(next *state) { next.retire(id, "") }); err != nil {
+	const noSuccessor = ""
+	if err := s.change(ctx, func(next *state) { next.retire(id, noSuccessor) }); err != nil {
 		return fmt.Errorf("remove the disk: %w", err)
 	}
 	for _, d := range s.all() {

@@ -39,7 +39,8 @@ func (s state) isBehind(l label) bool {
 }
 
 // compareHistories finds the disks of a clone that has run at the same paths, see identityFacts. The newest label may
-// be that of the clone, whose journal would then replace the real one.
+// be that of the clone, whose journal would then replace the real one. diverged is the path of a disk that has run as a
+// separate store. twoTimes names two groups of disks whose histories differ. Both are "" if the disks belong together.
 //
 // A crash explains at most one disk that lacks the reservation of a state which lists the disk as in use. Such disks
 // are taken for older copies only while they are a minority, and the state has not used their twins at other paths. In

@@ -15,6 +15,7 @@ func (s *Set) ReadOnly(ctx context.Context, d *Disk, patient bool) bool {
 	if !patient {
 		p.limit = noticeable
 	}
+	// A separate Disk keeps the probe from waiting behind the pending operations of d.
 	err := onAll(ctx, p, []*Disk{Folder(d.Path)}, func(*Disk) error {
 		f, err := d.Files().OpenWrite(filepath.Join(d.Path, labelFile))
 		if err != nil {

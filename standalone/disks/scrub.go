@@ -71,15 +71,14 @@ func (s *Set) scrubLabels(ctx context.Context) (repairs []outcome[string]) {
 		encoded, err := o.label.encode()
 		bothCopies := slices.Concat(encoded, encoded)
 		if err == nil && !bytes.HasPrefix(o.value, bothCopies) {
-			err := s.writeLabels(ctx, []*Disk{o.Disk}, func(*label) {})
+			err := s.writeLabels(ctx, []*Disk{o.Disk}, func(*label) {}) // the same label, without an edit
 			repairs = append(repairs, outcome[string]{o.Disk, labelFile, err})
 		}
 	}
 	return repairs
 }
 
-// scrubKeys replaces damaged key files, if at least half of the disks have the key in use. If fewer have it, or a file
-// has another key, an operator may have changed the key for the next start, so the key in use is only saved beside it.
+// scrubKeys compares the key files on all disks with the keys in use, and returns an outcome for each wrong file.
 func (s *Set) scrubKeys(ctx context.Context) (repairs []outcome[string]) {
 	otherThan := func(key []byte, all []outcome[[]byte]) []outcome[[]byte] {
 		return slices.DeleteFunc(slices.Clone(all), func(o outcome[[]byte]) bool {
@@ -99,8 +98,12 @@ func (s *Set) scrubKeys(ctx context.Context) (repairs []outcome[string]) {
 		halfAreRight := 2*len(wrong) <= len(all)
 		for _, o := range wrong {
 			var err error
+			// Overwrite the file only if it is clearly damaged. If most disks differ, or the file has another valid
+			// key, an operator may have changed the key for the next start. Then the key in use is only saved beside
+			// it.
 			if halfAreRight && !isOtherKey(name, o.value, key) {
-				err = s.Do(ctx, o.Disk, func() error { return s.replaceKey(o.Disk, name, o.value, o.err == nil) })
+				wasRead := o.err == nil
+				err = s.Do(ctx, o.Disk, func() error { return s.replaceKey(o.Disk, name, o.value, wasRead) })
 			} else {
 				err = s.saveKeyInUse(ctx, o.Disk, name)
 			}

@@ -87,7 +87,7 @@ type Set struct {
 	state          state      // the committed state
 	stuck          error      // why the journal cannot be written
 	noSpaceForCopy bool       // the journal lacks a copy because no disk has space
-	short          bool       // noSpaceForCopy is set, and the journal has fewer copies than fewestCopies
+	tooFewCopies   bool       // noSpaceForCopy is set, and the journal has fewer copies than fewestCopies
 }
 
 // Why the state cannot be changed.
@@ -170,10 +170,11 @@ func (s *Set) step(ctx context.Context, next state) error {
 	ids := slices.Concat(next.voters(), next.Before, s.auth.state.voters()) // both old and new voters get the label
 	slices.Sort(ids)
 	ids = slices.Compact(ids)
-	if next.Role != nil { // the journal is not written any more
+	if next.Role != nil { // a machine of a cluster has only labels, and no journal
 		return s.commit(ctx, next, s.working(ids))
 	}
 	copies := s.completeCopies(ctx, s.working(next.Journal))
+	// Disks may have failed during the copying, so look only now which ones work.
 	disks := s.working(ids)
 	next.InUse = idsOf(disks)
 	copies = slices.DeleteFunc(copies, func(d *Disk) bool { return !slices.Contains(disks, d) })
@@ -187,9 +188,10 @@ func (s *Set) step(ctx context.Context, next state) error {
 		disks = slices.DeleteFunc(disks, func(d *Disk) bool { return d.Trouble() != nil }) // a spare may have failed
 		next.InUse = idsOf(disks)
 		if len(common(idsOf(copies), next.InUse)) < len(copies) {
-			return errNoAnswer // the next step decides anew
+			return errNoAnswer // a disk with a copy has failed meanwhile; settle repeats the step without it
 		}
 	}
+	// A slow disk gives up its copy once the other disks have enough copies.
 	copies = s.withoutSlow(copies, wantedCopies(len(next.Members), s.o.Parity))
 	next.Journal = common(idsOf(copies), next.InUse)
 	if len(next.Journal) == 0 {
@@ -201,15 +203,17 @@ func (s *Set) step(ctx context.Context, next state) error {
 // commit writes a state to the disks, which are then the ones in use.
 func (s *Set) commit(ctx context.Context, next state, disks []*Disk) error {
 	next.InUse = idsOf(disks)
-	isUnchanged := !s.auth.open && reflect.DeepEqual(next, s.auth.state)
+	isUnchanged := !s.auth.uncommitted && reflect.DeepEqual(next, s.auth.state)
 	if isUnchanged {
 		return nil
 	}
 	if !s.auth.propose(&next) {
 		return errTooFew
 	}
+	// The random stamps of this state and its ancestors tell this store from a clone with the same generations.
 	next.Stamp = newID()
 	next.Earlier = s.auth.state.ancestry()
+	// A slow disk that is giving up its copy of the journal is not waited for. Usually late is nil.
 	late := s.slowDiskLeft(next)
 	disks = slices.DeleteFunc(slices.Clone(disks), func(d *Disk) bool { return d == late })
 	// All disks reserve the generation before any gets the state, so that no generation is used twice after a crash.
@@ -283,7 +287,7 @@ func (s *Set) Close() error {
 		d.end(errors.New("the server is stopping"), untilChanged)
 	}
 	p := s.o.patience
-	p.limit = p.silence
+	p.limit = p.silence // the shorter timeout, without time for a disk to spin up
 	// Operations run in order, so an empty one waits until the folder is released.
 	return onAll(context.Background(), p, answering, func(*Disk) error { return nil })
 }

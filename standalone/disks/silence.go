@@ -111,7 +111,7 @@ func (d *Disk) silent(began time.Time, limit time.Duration) bool {
 	// Progress is an answer to any operation, or other work that the device has completed.
 	last := later(d.used, d.Watch.Last(d.stat.device))
 	if last.After(began) {
-		d.slowProgress = last
+		d.slowProgress = last // tells clients that the disk is only slow, so that they keep waiting
 	}
 	return diskprogress.Silence(time.Since(began), time.Since(last)) >= limit
 }

@@ -30,6 +30,7 @@ func Open(ctx context.Context, o Options) (*Set, error) {
 		err = s.createOrResume(ctx, labelled)
 	}
 	if err == nil {
+		// The directory of an om is left only if the store had a single folder until now, or was restored.
 		s.grown = slices.ContainsFunc(s.InUse(), func(d *Disk) bool { return d.hasOM })
 		err = s.tend(ctx)
 	}
@@ -59,8 +60,9 @@ func (s *Set) createOrResume(ctx context.Context, labelled []*Disk) error {
 	return s.resume(ctx, labelled)
 }
 
-// examineAll returns a Set with the examined folders, or the refusal of identityFacts.decide. If the store has labels,
-// it also returns the disks with one. Labels can name added disks, which are examined in a further round.
+// examineAll examines the folders, and returns an error if they do not form one store. labelled are the disks with a
+// label, if the store has any. Labels can name added disks, which are examined in a further round. The caller must
+// close the Set even after an error.
 func examineAll(ctx context.Context, o Options) (s *Set, labelled []*Disk, err error) {
 	o.patience = cmp.Or(o.patience, defaultPatience())
 	s = &Set{o: o}
@@ -84,8 +86,9 @@ func examineAll(ctx context.Context, o Options) (s *Set, labelled []*Disk, err e
 	return s, labelled, nil
 }
 
-// readLabels takes the newest state from the labels. It returns the disks with a label, or none if there is no state,
-// and the recorded paths of the added disks that have not been examined.
+// readLabels sets s.auth to the newest state in the labels. labelled are the disks with a label, or nil if no label has
+// a state yet. added are the paths that remain to be examined: those of disks which "ozone admin disk add" has added,
+// and which the command line does not name.
 func (s *Set) readLabels() (labelled []*Disk, added []string) {
 	labelled = slices.DeleteFunc(s.answering(), func(d *Disk) bool { return d.label.Store == "" })
 	if !slices.ContainsFunc(labelled, func(d *Disk) bool { return d.label.Generation > 0 }) {
@@ -171,7 +174,7 @@ func (s *Set) checkDistinct() error {
 		d.mu.Lock()
 		folder := folderStat{device: d.stat.device, inode: d.stat.inode}
 		d.mu.Unlock()
-		if other := paths[folder]; other != "" && folder.inode != 0 {
+		if other := paths[folder]; other != "" && folder.inode != 0 { // all missing folders have inode 0
 			return ozerr.New(ozerr.InvalidArgument, "%s and %s are the same folder", other, d.Path)
 		}
 		paths[folder] = d.Path
@@ -195,10 +198,10 @@ func (s *Set) resume(ctx context.Context, labelled []*Disk) error {
 	if !s.auth.wouldAccept(next) { // refuse before any key is written
 		return s.explain(errTooFew)
 	}
-	if err := s.prepare(ctx, members); err != nil {
+	if err := s.distributeKeys(ctx, members); err != nil {
 		return err
 	}
-	if s.o.Role != nil {
+	if s.o.Role != nil { // a machine of a cluster needs no journal
 		return s.explain(s.leaveJournal(ctx))
 	}
 	return s.explain(s.resumeJournal(ctx))
@@ -207,6 +210,7 @@ func (s *Set) resume(ctx context.Context, labelled []*Disk) error {
 // recognise returns the disks that belong to the store, and gives them their ids.
 func (s *Set) recognise(labelled []*Disk) (members []*Disk, err error) {
 	now := &s.auth.state
+	// The labels are those of a cluster's machine, but the command line is that of a single server.
 	if now.Role != nil && s.o.Role == nil {
 		return nil, errInCluster(labelled[0].Path)
 	}
@@ -224,13 +228,13 @@ func (s *Set) recognise(labelled []*Disk) (members []*Disk, err error) {
 	return members, nil
 }
 
-// prepare writes the right keys to the disks. A disk on which that fails is taken out of use.
-func (s *Set) prepare(ctx context.Context, disks []*Disk) error {
+// distributeKeys writes the right keys to the disks. A disk on which that fails is taken out of use.
+func (s *Set) distributeKeys(ctx context.Context, disks []*Disk) error {
 	if err := s.chooseKeys(disks); err != nil {
 		return err
 	}
 	_ = onAll(ctx, s.o.patience, disks, func(d *Disk) error { // each keeps its error
-		err := s.furnish(d)
+		err := s.writeKeyFiles(d)
 		if err != nil {
 			d.Fail(err)
 		}
@@ -321,10 +325,12 @@ func Recover(ctx context.Context, o Options, metadata string) (lost []string, er
 	if err := s.actOnIdentity(ctx); err != nil {
 		return nil, err
 	}
-	if err := s.prepare(ctx, members); err != nil {
+	if err := s.distributeKeys(ctx, members); err != nil {
 		return nil, err
 	}
 	now := s.auth.state.clone()
+	// Absent disks lose their vote. Lost keeps the present version, so that a disk which returns with a later label is
+	// known to have run as a separate store.
 	for i, m := range now.Members {
 		if slices.Contains(idsOf(members), m.ID) {
 			now.Members[i].Lost = nil
@@ -337,8 +343,8 @@ func Recover(ctx context.Context, o Options, metadata string) (lost []string, er
 	}
 	// The new history must be later than the old one, even if the clock has gone back.
 	now.Recovery = max(now.Recovery+1, uint64(time.Now().UnixMicro()))
-	now.Before = nil
-	now.Tables = "" // om builds its tables from the journal again
+	now.Before = nil // the old voters of an unfinished change are no longer asked
+	now.Tables = ""  // om builds its tables from the journal again
 	s.auth.state = now
 	if metadata == "" {
 		return lost, s.explain(s.resumeJournal(ctx))

@@ -53,12 +53,14 @@ func (s *Set) Status() Status {
 	st.FewCopies = len(now.Journal) < min(len(inUse), copies)
 	st.Bearable = copies - 1
 	for _, m := range now.Members {
-		isFoundBySearch := m.Path == m.Mount || filepath.Dir(m.Path) == m.Mount // see searchPatterns
+		// If all disks of the command line were lost, a start would have to search for the added ones. It looks at
+		// mount points and directly below them. Unnamed warns of the disks that it could miss.
+		isFoundBySearch := m.Path == m.Mount || filepath.Dir(m.Path) == m.Mount
 		if m.Added && !isFoundBySearch {
 			st.Unnamed = append(st.Unnamed, m.Path)
 		}
 		info := Info{Member: m, Trouble: s.whyMissing(m)}
-		for _, d := range s.working([]string{m.ID}) {
+		for _, d := range s.working([]string{m.ID}) { // one disk or none
 			info.Trouble = nil
 			info.Journal = slices.Contains(now.Journal, m.ID)
 			info.Capacity, info.Free = d.Space()
@@ -83,10 +85,12 @@ func (s *Set) Status() Status {
 // describeUnused describes a folder that has no disk of the store, for the reason why.
 func describeUnused(d *Disk, why error, now state) Info {
 	info := Info{Member: Member{Path: d.Path}, Trouble: why}
-	if errors.Is(why, errRemoved) || errors.Is(why, syscall.EROFS) { // otherwise its examination may still run
+	// Only these errors prove that the examination has ended. Otherwise it may still be writing d.node.
+	if errors.Is(why, errRemoved) || errors.Is(why, syscall.EROFS) {
 		info.FoundNode = d.node
 	}
-	if now.vacated(d.Path) && !errors.Is(why, errRemoved) { // the disk may have been lost, or still be broken
+	// An operator has removed the disk at this path. Say that, even if the folder is also missing or broken.
+	if now.vacated(d.Path) && !errors.Is(why, errRemoved) {
 		info.Trouble = errVacated
 	}
 	return info
@@ -101,7 +105,7 @@ func (s *Set) Limits() (noSpaceForCopy bool, stuck error) {
 
 // whyStuck returns why changes are refused. The caller holds s.mu.
 func (s *Set) whyStuck() error {
-	if s.stuck == nil && s.short {
+	if s.stuck == nil && s.tooFewCopies {
 		return ErrFull
 	}
 	return s.stuck
@@ -120,12 +124,13 @@ var errNotAdmittedYet = errors.New("the disk is there, but the store has not tak
 // whyMissing returns the reason why a member disk cannot be used.
 func (s *Set) whyMissing(m Member) error {
 	d := s.at(m.Path)
-	isThere := func(other Member) bool {
+	hasTakenPath := func(other Member) bool {
 		if other.ID == m.ID {
 			return false
 		}
 		return other.ID == d.ID() || slices.Contains(other.Nodes, d.node)
 	}
+	// d is whatever is at the member's last path now. Its ID is "" unless the store has admitted it.
 	switch {
 	case d == nil:
 		return errors.New("it is in none of the folders; if it is mounted, add it to the command line")
@@ -135,7 +140,7 @@ func (s *Set) whyMissing(m Member) error {
 		return d.Trouble()
 	case d.ID() == "" && d.labelledAs == m.ID:
 		return errNotAdmittedYet
-	case slices.ContainsFunc(s.committed().Members, isThere):
+	case slices.ContainsFunc(s.committed().Members, hasTakenPath):
 		return errors.New("the folder has another disk of the store")
 	case d.ID() == "" && d.node == "":
 		return cmp.Or(d.checkEmpty(), errors.New("the folder is empty"))

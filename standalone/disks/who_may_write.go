@@ -21,43 +21,44 @@ import "slices"
 //
 // TestWhoMayWrite tries all orders of starts, failures and crashes for small stores.
 type authority struct {
-	state    state    // the last committed one, or before the first commit the newest that was found
-	reserved uint64   // the highest generation that is known
-	found    []label  // the labels read at startup; nil after the first commit
-	steady   []string // the disks that were in use in the last commit and in every proposal since
-	open     bool     // there is no commit since the start or since the last proposal
+	state         state    // the last committed one, or before the first commit the newest that was found
+	reserved      uint64   // the highest generation that is known
+	labelsAtStart []label  // the labels read at startup; nil after the first commit
+	steady        []string // the disks that were in use in the last commit and in every proposal since
+	uncommitted   bool     // there is no commit since the start or since the last proposal
 }
 
 // newAuthority returns the authority of a server that has found these labels. There must be at least
 // one label, and all must belong to the same store.
 func newAuthority(found []label) authority {
-	a := authority{found: found, open: true}
+	a := authority{labelsAtStart: found, uncommitted: true}
 	a.state = slices.MaxFunc(found, func(x, y label) int { return x.compare(y.version) }).state
 	for _, l := range found {
-		a.meet(l)
+		a.noteReserved(l)
 	}
 	return a
 }
 
-// meet notes the generation that a disk's label has reserved. It must be called before the disk is used.
-func (a *authority) meet(l label) { a.reserved = max(a.reserved, l.Reserved) }
+// noteReserved notes the generation that a disk's label has reserved. It must be called before the disk is used.
+func (a *authority) noteReserved(l label) { a.reserved = max(a.reserved, l.Reserved) }
 
 // draft returns a copy of the state, to be edited and proposed. The member disks may be edited only if settled.
 func (a *authority) draft() state {
 	next := a.state.clone()
-	if !a.open {
+	if !a.uncommitted {
 		next.Before = nil // the state with both sets of voters is committed, so the old set is no longer asked
 	}
 	return next
 }
 
 // settled reports whether no change is under way.
-func (a *authority) settled() bool { return !a.open && a.state.Before == nil }
+func (a *authority) settled() bool { return !a.uncommitted && a.state.Before == nil }
 
-// propose completes a draft, whose InUse says which disks work. It returns false if these are too few.
+// propose begins the change to the state next, and gives that state its generation. It returns false if too few of the
+// voting disks work. The caller has listed the working disks in next.InUse.
 func (a *authority) propose(next *state) bool {
 	if before := a.state.voters(); !slices.Equal(before, next.voters()) {
-		next.Before = before
+		next.Before = before // while the voters change, the old and the new ones must both agree
 	}
 	newVotersAgree := a.agree(next.voters(), next.InUse)
 	oldVotersAgree := next.Before == nil || a.agree(next.Before, next.InUse)
@@ -65,8 +66,8 @@ func (a *authority) propose(next *state) bool {
 		return false
 	}
 	a.reserved++
-	a.steady = common(a.steady, next.InUse)
-	a.open = true
+	a.steady = common(a.steady, next.InUse) // the disks that have been in use ever since the last commit
+	a.uncommitted = true
 	next.Generation = a.reserved
 	return true
 }
@@ -80,12 +81,13 @@ func (a *authority) wouldAccept(next state) bool {
 // commit records that all disks in use have a proposed state.
 func (a *authority) commit(next state) {
 	a.state = next
-	a.found = nil
+	a.labelsAtStart = nil
 	a.steady = next.InUse
-	a.open = false
+	a.uncommitted = false
 }
 
-// agree reports whether enough of the voters are in use.
+// agree reports whether enough of the voting disks are in use to change the state, so that the absent ones cannot make
+// changes of their own.
 func (a *authority) agree(voters, inUse []string) bool {
 	if a.state.hasLeftJournal() { // in a cluster, the oms decide who may write
 		return len(inUse) > 0
@@ -95,13 +97,13 @@ func (a *authority) agree(voters, inUse []string) bool {
 		return 2*len(present) > len(voters)
 	}
 	// Exactly half are present. They are enough only if the other half cannot have gone on without them.
-	isRunning := a.found == nil
-	if isRunning { // all of them must have been in use without interruption
+	isRunning := a.labelsAtStart == nil // the first commit drops the labels that the start has found
+	if isRunning {                      // all of them must have been in use without interruption
 		return len(common(present, a.steady)) == len(present)
 	}
 	// At a start, each of their labels must say that only this half was in use.
 	alone := 0
-	for _, l := range a.found {
+	for _, l := range a.labelsAtStart {
 		if slices.Contains(present, l.Disk) && slices.Equal(common(voters, l.InUse), present) {
 			alone++
 		}

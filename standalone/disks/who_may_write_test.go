@@ -78,13 +78,13 @@ func (s *search) expand(w world, goOn bool) {
 			continue
 		}
 		a := *w.server
-		if a.found != nil && slices.ContainsFunc(found, func(l label) bool {
-			return !slices.ContainsFunc(a.found, func(f label) bool { return f.Disk == l.Disk })
+		if a.labelsAtStart != nil && slices.ContainsFunc(found, func(l label) bool {
+			return !slices.ContainsFunc(a.labelsAtStart, func(f label) bool { return f.Disk == l.Disk })
 		}) {
 			continue // disks are admitted only after the start
 		}
 		for _, l := range found {
-			a.meet(l)
+			a.noteReserved(l)
 		}
 		s.propose(w, a, a.draft(), mask, goOn, "change")
 		if s.members && a.settled() {
@@ -179,7 +179,7 @@ func (s *search) add(w world, a authority, history string) {
 	w.server, w.history = &a, history
 	write(a.state, a.reserved)
 	key.WriteString(strings.Join(a.steady, ""))
-	for _, l := range a.found {
+	for _, l := range a.labelsAtStart {
 		key.WriteString("/" + l.Disk + strings.Join(l.InUse, ""))
 	}
 	key.WriteByte(byte(w.committed))
@@ -209,7 +209,7 @@ func TestSimplerRulesFail(t *testing.T) {
 		members int
 	}{
 		"any half may start": {search{disks: 2, mutate: func(a *authority, next *state) {
-			a.found, a.steady = nil, next.InUse
+			a.labelsAtStart, a.steady = nil, next.InUse
 		}}, 2},
 		"any half may go on":  {search{disks: 2, mutate: func(a *authority, next *state) { a.steady = next.InUse }}, 2},
 		"nothing is reserved": {search{disks: 3, forget: true}, 3},

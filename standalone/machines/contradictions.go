@@ -56,8 +56,9 @@ func runningMembers(cluster string, answers []answer) (members []answer) {
 	return members
 }
 
-// checkMasterKeys returns an error unless more than half of the running cluster members, this machine included, share
-// its keys. A member that serves S3 cannot be outvoted, because that member goes on encrypting with its own keys.
+// checkMasterKeys returns an error if this machine's master keys differ from those of at least half of the running
+// cluster members, itself included. One differing member is enough if it serves S3, because it goes on encrypting with
+// its keys.
 func checkMasterKeys(own Greeting, answers []answer) error {
 	agreeing := 1 // this machine
 	var differing []Greeting
@@ -150,7 +151,7 @@ func kindOfStore(g Greeting) string {
 // topologies that found a cluster are equal. Later, machines are added or removed by a rolling restart, and every
 // machine changes its disks.
 func topologyDifference(own, other Greeting) string {
-	if other.Role == nil {
+	if other.Role == nil { // the other machine is in no cluster yet, so even the folders must agree
 		return cmp.Or(own.Topology.diskBeyond(other.Topology), other.Topology.diskBeyond(own.Topology))
 	}
 	// During a rolling restart, one list of machines contains the other. So object only if each has an extra machine.

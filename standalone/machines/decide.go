@@ -30,7 +30,7 @@ func decide(own Greeting, answers []answer) (Decision, error) {
 	p := count(own, answers)
 	agreeing := len(p.members) + len(p.newcomers) + 1 // with this machine
 	switch {
-	case own.Role != nil:
+	case own.Role != nil: // this machine is a cluster member already
 		return resume(own, p)
 	case len(p.objections) > agreeing: // the mistake is probably on this machine
 		return Decision{}, refusal(p.objections[0])
@@ -56,6 +56,8 @@ type poll struct {
 	silent             []string
 }
 
+// count sorts the other machines by their answers: those that object to this machine, silent ones, cluster members, and
+// newcomers that are in no cluster yet.
 func count(own Greeting, answers []answer) (p poll) {
 	for _, a := range answers {
 		switch why := contradiction(own, a); {
@@ -77,7 +79,8 @@ func count(own Greeting, answers []answer) (p poll) {
 	return p
 }
 
-// resume decides for a cluster member. It needs no answer, because the oms decide whether the cluster can work.
+// resume decides how a machine starts that is a cluster member already. It may start even if no other machine answers,
+// because the oms decide whether the cluster can work.
 func resume(own Greeting, p poll) (Decision, error) {
 	// Disks with another name are those of a renamed machine, unless a machine with that name still exists.
 	if was := own.Role.Host; was != own.Host && own.Topology.Find(was) != nil {
@@ -148,6 +151,8 @@ func disputeOverKeys(members []Greeting) string {
 func chooseFounder(own Greeting, others []Greeting) (Decision, error) {
 	withData := slices.DeleteFunc(slices.Concat(others, []Greeting{own}), func(g Greeting) bool { return g.Data == "" })
 	founder := own.Topology[0].Host
+	// missesStore means that a machine has a store near its empty folders, so the command line may be mistyped. That
+	// matters only if no machine has data, because an empty store would then be founded.
 	switch missed := slices.IndexFunc(others, missesStore); {
 	case len(withData) > 1:
 		return Decision{waitsFor: differentStores(withData[0], withData[1])}, nil

@@ -45,7 +45,8 @@ func (g *Greeter) CheckName(ctx context.Context) error {
 	return cmp.Or(checkName(own, g.askWitnesses(ctx, own, g.askAll(ctx, own))), ctx.Err())
 }
 
-// askWitnesses asks the machines that have answered a greeting to call back. Those of an older release are left out.
+// askWitnesses asks each machine that has answered a greeting to dial this machine's name, and to say which process it
+// reaches there. Machines that fail to say, such as those of an older release, are left out.
 func (g *Greeter) askWitnesses(ctx context.Context, own Greeting, answers []answer) []witness {
 	ctx, cancel := context.WithTimeout(ctx, 2*greetingTimeout) // each witness makes a call of its own
 	defer cancel()

@@ -20,10 +20,11 @@ type OM struct{ ID, Host string }
 // FounderRole returns the role of the machine whose om has the metadata. The first other machines get the other oms.
 func FounderRole(topology Topology, cluster string, founder OM) *Role {
 	role := &Role{Cluster: cluster, Host: founder.Host, OMs: []OM{founder}}
-	ids := slices.DeleteFunc([]string{"om1", "om2", "om3"}, func(id string) bool { return id == founder.ID })
+	freeIDs := slices.DeleteFunc([]string{"om1", "om2", "om3"}, func(id string) bool { return id == founder.ID })
 	for _, m := range topology {
 		if m.Host != founder.Host && len(role.OMs) < OMs {
-			role.OMs = append(role.OMs, OM{ID: ids[len(role.OMs)-1], Host: m.Host})
+			// role.OMs begins with the founder, which has taken none of the free ids.
+			role.OMs = append(role.OMs, OM{ID: freeIDs[len(role.OMs)-1], Host: m.Host})
 		}
 	}
 	return role
@@ -103,13 +104,14 @@ func presentHost(id string, topology Topology, members []Greeting) string {
 	return ""
 }
 
-// hostOfOM returns the machine on which a cluster member knows an om, or "". The member itself may have been renamed.
+// hostOfOM returns the machine on which the om with this id runs, according to the sender of the greeting, or "".
 func (g Greeting) hostOfOM(id string) string {
 	for _, om := range g.Role.OMs {
 		if om.ID != id {
 			continue
 		}
-		if om.Host == g.Role.Host { // the sender's own om: its Role may still have the old name
+		// This is the sender's own om. If the sender was renamed, its Role has the old name, and g.Host the new one.
+		if om.Host == g.Role.Host {
 			return g.Host
 		}
 		return om.Host
@@ -117,8 +119,8 @@ func (g Greeting) hostOfOM(id string) string {
 	return ""
 }
 
-// successorOf returns the machine of the topology that runs the om of the cluster member own, according to another
-// member. The result is "" if own has not been replaced.
+// successorOf returns the machine that has replaced own: the one on which, according to the member other, the om of own
+// now runs. The result is "" if own has not been replaced, or if that machine is not in its topology.
 func successorOf(own, other Greeting) string {
 	if own.Role == nil || other.Role == nil {
 		return ""
