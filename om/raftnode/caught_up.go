@@ -22,8 +22,8 @@ func (c *leaderCommits) note(rpc raft.RPC) {
 	var index uint64
 	switch req := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
-		index = req.LeaderCommitIndex // 0 in heartbeats
-		c.first.CompareAndSwap(0, index)
+		index = req.LeaderCommitIndex    // 0 in heartbeats
+		c.first.CompareAndSwap(0, index) // keeps the first index that is not 0
 	case *raft.InstallSnapshotRequest:
 		index = req.LastLogIndex
 	}
@@ -36,18 +36,20 @@ func (c *leaderCommits) note(rpc raft.RPC) {
 // The log is checked before the vote, because a node that has lost its disk replays old memberships in
 // which it was a voter.
 func (n *Node) CaughtUp() error {
-	first := n.trans.commits.first.Load()
-	highest := n.trans.commits.highest.Load()
+	commitAtStart := n.trans.commits.first.Load()
+	leaderCommit := n.trans.commits.highest.Load()
 	switch {
-	case first == 0:
+	case commitAtStart == 0:
 		return errors.New("this metadata server is waiting for the metadata of the leader")
-	case n.raft.AppliedIndex() < first || n.Applied()+promoteLag < highest:
+	// The exact comparison needs raft's index, because the table's index omits the entries that are internal to raft.
+	case n.raft.AppliedIndex() < commitAtStart || n.Applied()+promoteLag < leaderCommit:
 		return fmt.Errorf("this metadata server is catching up: it is at entry %d, and the leader at %d",
-			n.Applied(), highest)
+			n.Applied(), leaderCommit)
 	case !slices.ContainsFunc(n.Roles(), func(r Role) bool { return r.ID == n.cfg.ID && r.Voter }):
 		return errors.New("this metadata server has no vote yet")
 	}
-	if _, err := os.ReadFile(filepath.Join(n.cfg.Dir, idFile)); err != nil { // an idle om would not notice
+	// Read a small file as a probe, because an idle om would not notice that its disk is gone.
+	if _, err := os.ReadFile(filepath.Join(n.cfg.Dir, idFile)); err != nil {
 		return fmt.Errorf("this metadata server has lost its folder or its disk: %w", err)
 	}
 	return nil

@@ -24,15 +24,16 @@ import (
 // It rejoins its group with an empty directory.
 var ErrDamaged = errors.New("the state of this metadata server is damaged")
 
-// damage adds ErrDamaged to an error of opening the state, unless the environment caused it:
-// an unreadable disk, missing permissions, or a directory in use.
+// damage adds ErrDamaged to an error of opening the state, unless the environment caused it: an unreadable disk,
+// missing permissions, or a directory in use. Nor is a state damaged if it only needs another version of om.
 func damage(err error) error {
 	var errno syscall.Errno
 	switch {
 	case err == nil, errors.Is(err, ErrDamaged), errors.Is(err, table.ErrLocked), errors.Is(err, dirlock.ErrInUse),
 		errors.Is(err, errTooOld), errors.Is(err, errRetired):
 		return err
-	case errors.As(err, &errno) && errno != syscall.ENOENT, isEnvironmentError(err): // a missing file is damage
+	// Errors of the operating system come from the environment, except ENOENT: a missing file is damage.
+	case errors.As(err, &errno) && errno != syscall.ENOENT, isEnvironmentError(err):
 		return err
 	}
 	return fmt.Errorf("%w: %w", ErrDamaged, err)

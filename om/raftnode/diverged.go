@@ -77,8 +77,8 @@ func Refused(dir string, failure error) bool {
 	return err == nil || errors.Is(failure, errAheadOfJournal)
 }
 
-// refused returns the reason why an earlier process has found that this state must not be used.
-func (n *Node) refused() error {
+// checkNotRefused returns the reason why an earlier process has found that this state must not be used.
+func (n *Node) checkNotRefused() error {
 	why, err := os.ReadFile(filepath.Join(n.cfg.Dir, refusedFile))
 	if !errors.Is(err, fs.ErrNotExist) {
 		return errors.Join(err, errors.New(string(why)))
@@ -102,7 +102,8 @@ func (t *peerTransport) contradicts(rpc raft.RPC) bool {
 		return t.rejectUnverifiedSnapshot(rpc)
 	}
 	if rpc.Reader != nil {
-		_, _ = io.Copy(io.Discard, rpc.Reader) // an error ends the connection
+		// Skip the snapshot's content, which precedes the next request. A read error ends the connection anyway.
+		_, _ = io.Copy(io.Discard, rpc.Reader)
 	}
 	rpc.Respond(nil, fmt.Errorf("%w (%s)", ErrDiverged, why))
 	if leader, unconfirmed := leaderOf(rpc.Command); unconfirmed {
@@ -125,11 +126,13 @@ func (t *peerTransport) rejectUnverifiedSnapshot(rpc raft.RPC) bool {
 	applied := t.node.fsm.applied.get()
 	origin := originOf(req)
 	replacesState := 0 < applied && applied < req.LastLogIndex
+	// Term 0 means that the leader no longer knows its own entry at this node's index, so the two cannot be compared.
 	isUnverified := origin.Unconfirmed && origin.Trimmed.termAt(applied) == 0
 	if !replacesState || !isUnverified {
 		return false
 	}
-	_, _ = io.Copy(io.Discard, rpc.Reader) // an error ends the connection
+	// Skip the snapshot's content, which precedes the next request. A read error ends the connection anyway.
+	_, _ = io.Copy(io.Discard, rpc.Reader)
 	rpc.Respond(nil, errors.New("the snapshot may be from another copy of the store"))
 	t.node.log.Error().Msgf("%s is far ahead of %s, and may be from another copy of the store. Nothing was changed. "+
 		"If %[1]s is from a test, stop it. Otherwise start the other metadata servers, or if they are lost, "+
@@ -161,6 +164,8 @@ func (n *Node) compareLogs(request any) (difference string) {
 	case *raft.InstallSnapshotRequest:
 		if r.Term >= n.raft.CurrentTerm() {
 			applied := n.fsm.applied.get()
+			// Either side may be ahead. So compare both at the snapshot's last entry and at this node's last entry, for
+			// which the leader sends the terms of its log along.
 			difference = cmp.Or(n.compareEntry(r.LastLogIndex, r.LastLogTerm),
 				n.compareEntry(applied, originOf(r).Trimmed.termAt(applied)))
 		}
@@ -182,7 +187,7 @@ func (n *Node) compareLogs(request any) (difference string) {
 // compareEntry compares the term of the leader's entry at index with that of the entry that was applied here, if any.
 // The term 0 is unknown.
 func (n *Node) compareEntry(index, term uint64) (difference string) {
-	applied, own := n.fsm.position()
+	applied, ownTerm := n.fsm.position()
 	isUnknown := index == 0 || term == 0
 	if isUnknown || index > applied {
 		return ""
@@ -192,10 +197,10 @@ func (n *Node) compareEntry(index, term uint64) (difference string) {
 		if n.logs.GetLog(index, &l) != nil {
 			return "" // not in the log any more
 		}
-		own = l.Term
+		ownTerm = l.Term
 	}
-	if own == term {
+	if ownTerm == term {
 		return ""
 	}
-	return fmt.Sprintf("entry %d is of term %d there and of term %d here", index, term, own)
+	return fmt.Sprintf("entry %d is of term %d there and of term %d here", index, term, ownTerm)
 }

@@ -24,7 +24,8 @@ func (n *Node) Twin() (address string) {
 		if string(s.ID) != n.cfg.ID || !hasOtherAddress {
 			continue
 		}
-		// The request has no sender and term 0, so it has no effect on the receiver.
+		// A pre-vote serves as a probe, because its response says who answers. The request has no sender and term 0, so
+		// it has no effect on the receiver.
 		var resp raft.RequestPreVoteResponse
 		req := &raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
 		if inner.RequestPreVote(s.ID, s.Address, req, &resp) != nil || string(resp.ID) != n.cfg.ID {

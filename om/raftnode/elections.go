@@ -26,9 +26,9 @@ func (n *Node) electable(last uint64) bool {
 	return known && last >= acknowledged
 }
 
-// rejectElection answers requests to vote for a candidate that may not lead, and requests to
-// become a candidate if this node may not lead. It also answers the pre-votes that admitPreVote refuses.
-// The function reports whether it has answered.
+// rejectElection refuses a vote or pre-vote for a candidate that may lack acknowledged changes, a pre-vote that would
+// disturb this node's own slow election, and a transfer of leadership (TimeoutNow) if this node may lack such changes.
+// It reports whether it has answered the request. Otherwise raft must get the request.
 func (n *Node) rejectElection(rpc raft.RPC) bool {
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.cfg.ID)}
 	switch req := rpc.Command.(type) {
@@ -48,7 +48,8 @@ func (n *Node) rejectElection(rpc raft.RPC) bool {
 				errors.New("this metadata server lacks acknowledged changes and cannot lead"))
 			return true
 		}
-		n.campaign.silent.Clear() // this election has no pre-vote
+		// The transfer starts an election without a pre-vote. So forget which peers have missed the last pre-vote.
+		n.campaign.silent.Clear()
 		n.suspendElectionTimeout()
 	}
 	return false
@@ -64,7 +65,9 @@ func (n *Node) overlookFormerLeader(rpc raft.RPC) {
 	}
 	switch req := rpc.Command.(type) {
 	case *raft.RequestPreVoteRequest:
-		req.Addr = []byte(former) // raft identifies the sender by its id, and stores nothing about a pre-vote
+		// raft exempts a request from the address of its leader. The false address is harmless, because raft identifies
+		// the sender by its id, and stores nothing about a pre-vote.
+		req.Addr = []byte(former)
 	case *raft.RequestVoteRequest:
 		req.LeadershipTransfer = true
 	}
@@ -84,6 +87,7 @@ func (n *Node) electionPromptLoop() {
 		if contact.Before(began) {
 			contact = began
 		}
+		// A node that should not lead, for example with a wrong clock, lets the others go first, but only for a while.
 		mayAbstain := n.cfg.Abstain != nil && time.Since(contact) < maxAbstain
 		n.trans.abstains.Store(mayAbstain && n.cfg.Abstain())
 		hasLostLeader := n.raft.State() == raft.Follower && time.Since(contact) >= n.cfg.HeartbeatTimeout
@@ -103,9 +107,11 @@ func (n *Node) promptInterval() time.Duration {
 	timeout := n.cfg.HeartbeatTimeout
 	state := n.raft.State()
 	hearsLeader := state == raft.Follower && time.Since(n.raft.LastContact()) < timeout/2
-	led := state == raft.Leader || hearsLeader
-	if led && !n.hasSlowDisks() {
-		return min(stallTick, timeout/3) // shares the wake-ups of stallLoop
+	hasLeader := state == raft.Leader || hearsLeader
+	if hasLeader && !n.hasSlowDisks() {
+		// At most half of the timeout has passed, so another third is safe. With stallTick, this loop wakes the process
+		// at the same times as stallLoop.
+		return min(stallTick, timeout/3)
 	}
 	return timeout / 16 // by default, a lost leader is noticed at most 50 ms late
 }

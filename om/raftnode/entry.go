@@ -63,6 +63,7 @@ func appendInt(b []byte, field protowire.Number, v int64) []byte {
 
 // splitEntry returns the feature level of an entry and its marshalled requests.
 func splitEntry(release ompb.Release, b []byte) (level uint32, bodies [][]byte, err error) {
+	// The first byte is entryVersion plus the level. The number of requests follows, then each with its length.
 	if len(b) == 0 || b[0] < entryVersion {
 		return 0, nil, fmt.Errorf("%w: unknown version", errEntry)
 	}

@@ -68,12 +68,12 @@ func openFSM(dir string, opts table.Options, release ompb.Release) (*fsm, error)
 	}
 	opts.VerifyLaterAbove = 0 // for received snapshots: the scrub completes only this Open
 	f := &fsm{dir: dir, opts: opts, release: release, db: db, advanced: func() {}}
-	return f, f.loaded()
+	return f, f.loadFromTable()
 }
 
-// loaded reads time, cluster, last recovery, feature level and applied index from a table that was just opened. It
-// fails if this version does not support the level.
-func (f *fsm) loaded() error {
+// loadFromTable reads time, cluster, last recovery, feature level and applied index from a table that was just opened.
+// It fails if this version does not support the level.
+func (f *fsm) loadFromTable() error {
 	tx := f.db.View()
 	defer tx.Discard()
 	if b := tx.Meta(metaTime); len(b) >= 8 { // two times of 8 bytes each, or only one if they are equal
@@ -81,8 +81,8 @@ func (f *fsm) loaded() error {
 		f.earliest.Store(int64(binary.BigEndian.Uint64(b[len(b)-8:])))
 	}
 	f.level.Store(state.FeatureLevel(tx))
-	f.joined(tx)
-	f.recovered(state.Recovery(tx))
+	f.learnClusterID(tx)
+	f.learnRecovery(state.Recovery(tx))
 	index, _ := f.db.Applied()
 	f.applied.set(index)
 	return checkLevel(f.release, f.level.Load())
@@ -152,9 +152,9 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	return slices.Repeat([]any{errClosed()}, len(logs))
 }
 
-// applyEntries applies the entries in one transaction, with the index and term of the last one.
-// It skips entries that the table already has, because raft replays from an older checkpoint. The
-// result for an entry is []*ompb.Response.
+// applyEntries applies the entries in as few transactions as possible. Each commit records the index and term of its
+// last entry. Entries that the table already has are skipped, because raft replays from an older checkpoint. The result
+// for an entry is []*ompb.Response.
 func (f *fsm) applyEntries(logs []*raft.Log) ([]any, error) {
 	out := make([]any, len(logs))
 	applied, _ := f.db.Applied()
@@ -204,10 +204,12 @@ func (f *fsm) applyEntry(tx *table.Txn, l *raft.Log) ([]*ompb.Response, error) {
 	var out []*ompb.Response
 	err := eachRequest(tx, f.release, l.Data, func(req *ompb.Request) {
 		out = append(out, state.Apply(tx, l.Index, req))
-		f.recovered(req.GetResumeFromCopy().GetId()) // any other request gives 0, which changes nothing
+		f.learnRecovery(req.GetResumeFromCopy().GetId()) // any other request gives 0, which changes nothing
 		f.lastTime.Store(req.TimeNs)
 		f.earliest.Store(cmp.Or(req.EarliestNs, req.TimeNs))
 	})
+	// For a request that only an earlier version can apply, the error tells the operator what to do. Any other entry
+	// that cannot be decoded ends the process, because no entry may be skipped.
 	if errors.Is(err, errRetired) {
 		return nil, err
 	} else if err != nil {
@@ -215,19 +217,19 @@ func (f *fsm) applyEntry(tx *table.Txn, l *raft.Log) ([]*ompb.Response, error) {
 	}
 	f.requests.Add(uint64(len(out)))
 	f.level.Store(state.FeatureLevel(tx))
-	f.joined(tx)
+	f.learnClusterID(tx)
 	return out, nil
 }
 
-// recovered records a recovery, unless a later one is known.
-func (f *fsm) recovered(id uint64) {
+// learnRecovery records a recovery, unless a later one is known.
+func (f *fsm) learnRecovery(id uint64) {
 	if id > f.recovery.Load() {
 		f.recovery.Store(id)
 	}
 }
 
-// joined records the id of the cluster as soon as the table has it.
-func (f *fsm) joined(tx *table.Txn) {
+// learnClusterID records the id of the cluster as soon as the table has it.
+func (f *fsm) learnClusterID(tx *table.Txn) {
 	if f.cluster.Load() != nil {
 		return
 	}
@@ -241,6 +243,7 @@ func (f *fsm) commit(tx *table.Txn, last *raft.Log) error {
 	stamped := f.lastTime.Load()
 	earliest := f.earliest.Load()
 	times := binary.BigEndian.AppendUint64(nil, uint64(stamped))
+	// The earliest possible time differs from the stamp only while clocks disagree, and is stored only then.
 	if earliest != stamped {
 		times = binary.BigEndian.AppendUint64(times, uint64(earliest))
 	}
@@ -253,7 +256,7 @@ func (f *fsm) commit(tx *table.Txn, last *raft.Log) error {
 	if changes := tx.Changes(); f.changed != nil && len(changes) > 0 {
 		f.changed(changes)
 	}
-	f.advanced()
+	f.advanced() // writes a new identity to its file before the entries count as applied
 	f.applied.set(last.Index)
 	return nil
 }

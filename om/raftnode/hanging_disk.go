@@ -24,9 +24,10 @@ func (n *Node) stallLoop() {
 	lastProgress := n.watchDisk()
 	var logged bool
 	for range ticks.Every(n.ctx, watch.interval) {
-		before := watch.elapsed
+		tookBefore := watch.elapsed
+		// took is for how long the present write has been seen running, or 0 without one.
 		took := watch.check(n.logs.age(), n.logs.writing.Load())
-		if took == 0 && before >= n.cfg.StallSilence { // a slow write has ended
+		if took == 0 && tookBefore >= n.cfg.StallSilence { // a slow write has ended
 			n.noteProgress(time.Now())
 		}
 		if synced := n.logs.votes.slowProgress.Load(); synced != nil {
@@ -39,16 +40,16 @@ func (n *Node) stallLoop() {
 			hanging = diskprogress.Silence(took, time.Since(progress))
 		}
 		isStalled := hanging >= n.cfg.StallSilence
-		silent := isStalled && !n.alone()
-		wasSilent := n.trans.muted.Swap(silent)
-		if wasSilent && !silent {
+		isMuted := isStalled && !n.alone()
+		wasMuted := n.trans.muted.Swap(isMuted)
+		if wasMuted && !isMuted {
 			n.log.Warn().Msg("the write of the raft log has ended; this metadata server talks to its peers again")
 		}
 		if isStalled && !logged {
-			n.log.Error().Dur("for", hanging).Bool("silent", silent).Msg("a write of the raft log hangs")
+			n.log.Error().Dur("for", hanging).Bool("silent", isMuted).Msg("a write of the raft log hangs")
 		}
 		logged = isStalled
-		if hanging >= n.cfg.StallLimit && silent {
+		if hanging >= n.cfg.StallLimit && isMuted {
 			n.cfg.Fatal(fmt.Errorf("a write of the raft log has been hanging for %s", hanging))
 			return
 		}
@@ -96,6 +97,7 @@ func (w *stallWatch) check(now time.Duration, write int64) time.Duration {
 	if write == 0 || write != w.write {
 		w.elapsed = 0
 	} else {
+		// A much longer gap between two checks means that the process was frozen, which is not the fault of the disk.
 		w.elapsed += min(now-w.last, 2*w.interval)
 	}
 	w.last = now

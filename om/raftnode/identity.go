@@ -82,20 +82,20 @@ func (n *Node) Identity() Identity {
 	return Identity{Cluster: cluster, Recovery: n.fsm.recovery.Load()}
 }
 
-// rememberIdentity takes the identity from the identityFile if the table does not have it yet, as
+// loadIdentity takes the identity from the identityFile if the table does not have it yet, as
 // happens after the node has joined a group.
-func (n *Node) rememberIdentity() {
+func (n *Node) loadIdentity() {
 	noted := NotedIdentity(n.cfg.Dir)
 	if noted.Cluster != "" {
 		n.fsm.cluster.CompareAndSwap(nil, noted.Cluster)
 	}
 	if noted.Cluster == n.Identity().Cluster {
-		n.fsm.recovered(noted.Recovery)
+		n.fsm.learnRecovery(noted.Recovery)
 	}
 }
 
-// noteIdentity writes the identity if it is known and not yet in the identityFile with a time.
-func (n *Node) noteIdentity() error {
+// saveIdentity writes the identity if it is known and not yet in the identityFile with a time.
+func (n *Node) saveIdentity() error {
 	noted, joinedNanos := readIdentityFile(n.cfg.Dir)
 	identity := n.Identity()
 	isNoted := identity == noted && joinedNanos != 0
@@ -114,7 +114,7 @@ func (n *Node) keepIdentityNoted() func() {
 		if identity == noted {
 			return
 		}
-		if err := n.noteIdentity(); err != nil {
+		if err := n.saveIdentity(); err != nil {
 			n.log.Warn().Err(err).Msg("could not write the cluster's id, will retry")
 			return
 		}

@@ -69,6 +69,7 @@ func encodeRecord(logs []*raft.Log) (record []byte) {
 	return record
 }
 
+// decodeRecord splits a record of the journal into its entries. Each consists of four uvarints and its data.
 func decodeRecord(record []byte) (logs []*raft.Log, err error) {
 	for len(record) > 0 {
 		var index, term, kind, length uint64
@@ -103,7 +104,7 @@ func (n *Node) openJournal() (m storedState, err error) {
 	if err != nil {
 		return m, err
 	}
-	if err := errors.Join(n.refused(), n.openCache(base)); err != nil {
+	if err := errors.Join(n.checkNotRefused(), n.openCache(base)); err != nil {
 		return m, err
 	}
 	if newest := n.fsm.db.Newest(); newest > last {
@@ -185,7 +186,7 @@ func (n *Node) replayJournal(last uint64) (term uint64, err error) {
 		at = batch[len(batch)-1].Index
 		term = batch[len(batch)-1].Term
 	}
-	_, err = n.fsm.barrier()
+	_, err = n.fsm.barrier() // makes the table durable
 	return max(term, 1), err
 }
 
@@ -212,12 +213,12 @@ func journalEntries(journal Journal, index uint64) (found []*raft.Log, err error
 
 // replay applies entries without raft. Like raft, it skips the entry types that are internal to raft.
 func (f *fsm) replay(logs []*raft.Log) error {
-	var own []*raft.Log
+	var forTable []*raft.Log
 	for _, l := range logs {
 		if l.Type == raft.LogCommand || l.Type == raft.LogConfiguration {
-			own = append(own, l)
+			forTable = append(forTable, l)
 		}
 	}
-	_, err := f.applyEntries(own)
+	_, err := f.applyEntries(forTable)
 	return err
 }

@@ -92,7 +92,7 @@ func (r *baseReader) Read(p []byte) (n int, err error) {
 // entries in the log, even unacknowledged ones. Afterwards the node must not run in a group again.
 func MoveToJournal(ctx context.Context, dir string, journal Journal) error {
 	return withStores(dir, func(n *Node, m storedState) error {
-		if err := n.refused(); err != nil {
+		if err := n.checkNotRefused(); err != nil {
 			return err
 		}
 		for i := max(m.applied+1, m.first); i <= m.last; i++ {

@@ -49,7 +49,7 @@ func (n *Node) leadershipLoop() {
 	for {
 		select {
 		case leads := <-n.notify:
-			n.leadership.set(0, TermStart{})
+			n.leadership.set(0, TermStart{}) // term 0: even a leader does not serve until its term has begun
 			if leads {
 				n.beginTerm()
 			}
@@ -59,7 +59,8 @@ func (n *Node) leadershipLoop() {
 	}
 }
 
-// beginTerm proposes the empty entry until it is committed or the node is no longer leader.
+// beginTerm commits an empty entry, and then lets this node serve as leader. Once that entry is applied, so is
+// everything that earlier leaders have committed. It tries again for as long as the node is leader.
 func (n *Node) beginTerm() {
 	for n.raft.State() == raft.Leader && n.ctx.Err() == nil {
 		term := n.raft.CurrentTerm()
@@ -69,7 +70,7 @@ func (n *Node) beginTerm() {
 			return
 		}
 		if err == nil {
-			// So far, no entry has a time stamp from this node's clock.
+			// The empty entry has no time stamp, so Stamped is the last stamp from before this term.
 			n.leadership.set(term, TermStart{At: time.Now(), Stamped: time.Unix(0, n.fsm.lastTime.Load())})
 			n.log.Info().Uint64("term", term).Msg("leading")
 			return
@@ -211,7 +212,9 @@ func (n *Node) Transfer(ctx context.Context, id string) error {
 	if n.alone() {
 		return ozerr.New(ozerr.InvalidArgument, "%s is the only voter: no other metadata server can lead", n.cfg.ID)
 	}
-	n.watchCampaign() // raft limits a transfer by the election timeout, which may still be suspended
+	// raft limits a transfer by the election timeout. If that is still suspended since this node's election,
+	// watchCampaign restores it.
+	n.watchCampaign()
 	began := time.Now()
 	limit := transferLimit
 	if n.hasSlowDisks() || isRecent(n.campaign.lateWrite.Load()) {

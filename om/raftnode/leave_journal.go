@@ -30,7 +30,7 @@ func LeaveJournal(journal Journal, cache, dir string, budget memory.Budget) erro
 	if err != nil {
 		return errors.Join(err, n.closeStores())
 	}
-	n.rememberIdentity()
+	n.loadIdentity()
 	identity := n.Identity()
 	if err := n.closeStores(); err != nil {
 		return err

@@ -38,10 +38,13 @@ func (n *Node) Changes(reader string, index, term uint64) (changes []byte, last,
 	return n.ChangesUpTo(reader, index, term, applied, appliedTerm)
 }
 
-// ChangesUpTo is like Changes, but stops at the given entry, which must have been applied.
+// ChangesUpTo returns the next log entries for a backup that ends with the entry (index, term), at most up to the entry
+// (applied, appliedTerm), which must have been applied. last and lastTerm identify the last returned entry. The error
+// is ErrNoChanges if the log does not continue that backup.
 func (n *Node) ChangesUpTo(reader string, index, term, applied, appliedTerm uint64) (
 	changes []byte, last, lastTerm uint64, err error) {
-	// logs[0] is the reader's last entry, which is only compared. The changes are the entries after it.
+	// logs[0] must be the backup's last entry, and is only compared. The changes are the entries after it. If there are
+	// none, the log is not read, and a stand-in for the applied entry is compared.
 	logs := []*raft.Log{{Index: applied, Term: appliedTerm}}
 	if index < applied {
 		if logs, err = n.entries(index, applied); err != nil {
@@ -56,6 +59,7 @@ func (n *Node) ChangesUpTo(reader string, index, term, applied, appliedTerm uint
 	if !continuesBackup || lacksNextEntry {
 		return nil, 0, 0, ErrNoChanges
 	}
+	// Keep the log for the reader's next call, as for a follower that catches up.
 	n.trans.followers.keep(raft.ServerID("backup of "+reader), index, readerValid)
 	if record := encodeRecord(logs[1:]); len(record) > 0 {
 		changes = append(binary.AppendUvarint(nil, uint64(len(record))), record...)
@@ -105,11 +109,13 @@ func Unpack(dir string, backup io.Reader) (index, term uint64, err error) {
 	return UnpackInSteps(dir, backup, nil)
 }
 
-// UnpackInSteps is like Unpack. Unless step is nil, it also passes a view to step after the export and after each
-// record of changes. An error of step ends the work.
+// UnpackInSteps creates a table in dir from a backup, which is an export followed by records of changes, and returns
+// the table's position. Unless step is nil, it gets a view after the export and after each record. An error of step
+// ends the work.
 func UnpackInSteps(dir string, backup io.Reader, step func(*table.Txn) error) (index, term uint64, err error) {
 	backup = &spaceGuard{Reader: backup, dir: filepath.Dir(dir)}
-	in := bufio.NewReaderSize(backup, 1<<20) // large enough that Import uses it, and so reads nothing of the changes
+	// With a buffer of this size, Import adds no buffer of its own, which would swallow the start of the changes.
+	in := bufio.NewReaderSize(backup, 1<<20)
 	if index, term, err = table.Import(dir, in, table.Options{}); err != nil {
 		return 0, 0, err
 	}
@@ -131,20 +137,21 @@ func UnpackInSteps(dir string, backup io.Reader, step func(*table.Txn) error) (i
 			return err
 		})
 	}
-	if err == io.EOF {
+	if err == io.EOF { // the backup has no further record
 		err = nil
 	}
 	index, term = f.position()
 	return index, term, errors.Join(err, f.close())
 }
 
-// replayChanges applies the next record, which must begin after an index, and returns its last index.
+// replayChanges reads one record of a backup's changes, and applies its entries, which must continue directly after
+// index. It returns the index of the last entry, or io.EOF at the end of the backup.
 func (f *fsm) replayChanges(in *bufio.Reader, index uint64) (uint64, error) {
 	size, err := binary.ReadUvarint(in)
 	if err != nil {
 		return 0, err
 	}
-	record := make([]byte, min(size, maxChanges))
+	record := make([]byte, min(size, maxChanges)) // a damaged size must not exhaust the memory
 	if _, err := io.ReadFull(in, record); err != nil {
 		return 0, fmt.Errorf("the changes after entry %d are incomplete: %w", index, err)
 	}

@@ -90,6 +90,7 @@ func checkNoLaterWrite(path string, base uint64, tail *segment.Writer) error {
 		return err
 	}
 	next := max(tail.LastIndex()+1, base)
+	// Damage may have broken the chain of frames, so try every offset. Frames are aligned to the size of their header.
 	for ; len(rest) > frameHeader; rest = rest[frameHeader:] {
 		if rest[0] != segment.FrameEntry {
 			continue

@@ -89,7 +89,9 @@ func (n *Node) trimLog() error {
 		return nil
 	}
 	if n.cfg.Journal == nil {
-		if err := n.recordTerms(m.first, keep-1); err != nil { // a full disk needs the space of the entries
+		// The receivers of snapshots compare their history with these terms. A failure does not stop the deletion,
+		// because a full disk needs the space.
+		if err := n.recordTerms(m.first, keep-1); err != nil {
 			n.log.Warn().Err(err).Msg("could not record the terms of deleted log entries")
 		}
 	}
@@ -108,7 +110,8 @@ func (n *Node) oldestWanted() (uint64, error) {
 	for _, f := range files { // the space that would be free without the log
 		free += f.bytes
 	}
-	// The entries from wanted on are always kept. For a follower that answers, the log may reach back to limit.
+	// A log of a fraction of the table's size is always kept, so that a member that was off needs no snapshot. For a
+	// follower that answers, the log may grow further, back to the index limit. Both leave most of the space free.
 	wanted := oldestWithin(files, min(tableBytes/keptShare, free/freeShare))
 	limit := oldestWithin(files, min(max(tableBytes, catchUpBytes), free/freeShare))
 	for _, last := range n.trans.followers.answering() {

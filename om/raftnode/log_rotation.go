@@ -81,7 +81,7 @@ func checkNoLaterSegment(dir string, meta types.MetaStore) error {
 }
 
 // readSeal returns info completed with the seal in the segment's file, which it syncs. It returns nil if the file has
-// no seal, or a torn one.
+// no seal, or a torn one. A seal is the index of entries that raft-wal appends to a full segment.
 func readSeal(dir string, info types.SegmentInfo, tail types.SegmentWriter) (*types.SegmentInfo, error) {
 	sealed, indexStart, err := tail.Sealed()
 	if err != nil {
@@ -98,7 +98,7 @@ func readSeal(dir string, info types.SegmentInfo, tail types.SegmentWriter) (*ty
 		return nil, err
 	}
 	defer indexed.Close()
-	// The seal is an index of the entries. It is intact if it leads to the same entries as the scan of the file.
+	// The seal is intact if it leads to the same entries as the scan of the file, which tail has made.
 	for i := info.MinIndex; i <= info.MaxIndex; i++ {
 		want, err1 := tail.GetLog(i)
 		got, err2 := indexed.GetLog(i)

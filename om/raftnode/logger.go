@@ -33,7 +33,7 @@ func (w logWriter) Write(line []byte) (int, error) {
 			text = strings.TrimSpace(msg)
 			switch name {
 			case "WARN":
-				if !w.alone {
+				if !w.alone { // a single voter only warns that it elects itself
 					level = zerolog.WarnLevel
 				}
 			case "ERROR":

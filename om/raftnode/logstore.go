@@ -49,6 +49,8 @@ type logStore struct {
 // recordWriter is the part of the log that can fail or hang.
 type recordWriter interface{ StoreLogs([]*raft.Log) error }
 
+// openLogStore checks and opens the raft log and the file of votes in dir, or creates them. fatal is called after a
+// failed write.
 func openLogStore(dir string, segmentSize int, fatal func(error)) (*logStore, error) {
 	if err := atomicfile.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
@@ -80,7 +82,8 @@ func openLogStore(dir string, segmentSize int, fatal func(error)) (*logStore, er
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open votes: %w", err), w.Close(), meta.Close())
 	}
-	s := newLogStore(w, v, fatal, w, meta) // raft-wal leaves meta open and locked
+	// The store must close both w and meta, because raft-wal leaves meta open and locked.
+	s := newLogStore(w, v, fatal, w, meta)
 	files.log = &s.log
 	if s.purged, err = purgedIndex(dir, w, meta); err != nil {
 		return nil, errors.Join(fmt.Errorf("open raft log %s: %w", dir, err), s.close())
@@ -113,7 +116,8 @@ func purgedIndex(dir string, w *wal.WAL, meta *metadb.BoltMetaDB) (uint64, error
 	if err != nil || len(state.Segments) == 0 {
 		return 0, err
 	}
-	return state.Segments[len(state.Segments)-1].BaseIndex - 1, nil // the segment for the next entry
+	// Even an empty log has a segment, which begins at the index of the next entry.
+	return state.Segments[len(state.Segments)-1].BaseIndex - 1, nil
 }
 
 func (s *logStore) close() error {

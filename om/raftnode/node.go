@@ -162,16 +162,18 @@ func (n *Node) begin() (err error) {
 		}
 	}
 	if n.cfg.Bootstrap {
-		return ForgetIdentity(n.cfg.Dir)
+		return ForgetIdentity(n.cfg.Dir) // a new group gets a new cluster id
 	}
-	n.rememberIdentity()
+	n.loadIdentity() // joining has written the group's identity to the directory
 	return nil
 }
 
-// meetPeers checks a directory with state before the peers can reach the node.
+// meetPeers checks that a stored state may be used and belongs to the cluster of the peers. It runs before the peers
+// can reach the node.
 func (n *Node) meetPeers(m storedState) error {
-	n.rememberIdentity()
-	if err := errors.Join(n.noteIdentity(), n.refused()); err != nil || n.cfg.MeetPeers == nil {
+	// Either the table or the identity file may lack the identity, so each is completed from the other.
+	n.loadIdentity()
+	if err := errors.Join(n.saveIdentity(), n.checkNotRefused()); err != nil || n.cfg.MeetPeers == nil {
 		return err
 	}
 	hasLeader, err := n.cfg.MeetPeers()
@@ -199,12 +201,13 @@ func (n *Node) openStores() (storedState, error) {
 	return m, err
 }
 
-// tryStores does the work of openStores, but may take a full disk for damage.
+// tryStores locks the directory, opens log, checkpoint and table, and checks that they fit together. A full disk may
+// cause ErrDamaged here, which openStores corrects.
 func (n *Node) tryStores() (m storedState, err error) {
 	if n.lock, err = lockDir(n.cfg.Dir); err != nil {
 		return m, err
 	}
-	n.lock.Watch(dirlock.End)
+	n.lock.Watch(dirlock.End) // ends the process if the lock file is replaced
 	if err := CheckNotRestoring(n.cfg.Dir); err != nil {
 		return m, err
 	}
@@ -348,7 +351,7 @@ func (n *Node) Propose(ctx context.Context, req *ompb.Request) (*ompb.Response, 
 	_, err := n.awaitTerm(ctx)
 	var resp *ompb.Response
 	if err == nil {
-		n.rehearse(req)
+		n.rehearse(req) // loads the rows of a large request into memory, so that applying it is quick
 		resp, err = n.proposer.propose(ctx, req)
 		if errors.Is(err, ozerr.NotLeader) {
 			resp = nil

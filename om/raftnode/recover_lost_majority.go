@@ -35,19 +35,19 @@ const recoverTimeout = 10 * time.Minute
 // Inspect returns the end of the state in a stopped node's directory. It fails if a process uses the
 // directory, or if there is no state.
 func Inspect(dir string) (p Position, err error) {
-	err = withStores(dir, func(n *Node, m storedState) error {
-		p = Position{ID: n.cfg.ID, Applied: m.applied, Time: time.Unix(0, n.fsm.lastTime.Load())}
-		n.rememberIdentity()
+	err = withStores(dir, func(n *Node, stored storedState) error {
+		p = Position{ID: n.cfg.ID, Applied: stored.applied, Time: time.Unix(0, n.fsm.lastTime.Load())}
+		n.loadIdentity() // from its file, in case the table lacks it
 		p.Identity = n.Identity()
-		p.Index, p.Term = n.end(m)
-		if p.Voters, p.Removed, err = n.lastMembers(m); err != nil {
+		p.Index, p.Term = n.end(stored)
+		if p.Voters, p.Removed, err = n.lastMembers(stored); err != nil {
 			return err
 		}
-		if m.last <= m.applied { // the table records the time of its last request
+		if stored.last <= stored.applied { // the log has nothing newer, so the time from the table stands
 			return nil
 		}
 		var l raft.Log
-		err = n.logs.GetLog(m.last, &l)
+		err = n.logs.GetLog(stored.last, &l)
 		p.Time = l.AppendedAt
 		return err
 	})
@@ -87,6 +87,7 @@ func Recover(dir string, now time.Time) error {
 	var id string
 	err := withStores(dir, func(n *Node, m storedState) error {
 		id = n.cfg.ID
+		// These files make Open refuse the state. With a recovery, the operator accepts the state all the same.
 		for _, objection := range []string{refusedFile, divergedFile} {
 			if err := os.Remove(filepath.Join(dir, objection)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
@@ -144,19 +145,20 @@ func (n *Node) end(m storedState) (index, term uint64) {
 	return m.checkpoint, n.snaps.checkpoint.Meta.Term
 }
 
-// resume appends two entries to the log: a membership with only this node, and the request
-// that prepares the state. Their term is above any that earlier raft members can have reached, so
-// the logs of those never count as newer than this one.
+// resume prepares a recovery by appending two entries to the log: a membership with only this node, and ResumeFromCopy,
+// which keeps the ids of the lost history from being used again. Their term is above any that earlier raft members can
+// have reached, so the logs of those never count as newer than this one.
 func (n *Node) resume(m storedState, now time.Time) error {
 	last, _ := n.end(m)
-	n.rememberIdentity()
-	earlier := n.Identity().Recovery
+	n.loadIdentity()
+	previousRecovery := n.Identity().Recovery
 	// The id of a recovery is its time, but must exceed the ids of all known recoveries even if a clock is wrong.
-	n.fsm.recovered(max(uint64(now.UnixMicro()), earlier+1, n.supersededBy()+1))
-	if err := n.noteOrigin(earlier, last); err != nil {
+	n.fsm.learnRecovery(max(uint64(now.UnixMicro()), previousRecovery+1, n.supersededBy()+1))
+	if err := n.noteOrigin(previousRecovery, last); err != nil {
 		return err
 	}
-	if err := n.noteIdentity(); err != nil { // first, so that the new entries never meet the old group
+	// The new identity is durable before the entries are, so that the old group refuses them even after a crash.
+	if err := n.saveIdentity(); err != nil {
 		return err
 	}
 	term := newTerm(m.term, now)
@@ -189,7 +191,7 @@ func replay(dir, id string) (err error) {
 	if err := n.WaitLeader(ctx); err != nil {
 		return err
 	}
-	if err := n.ReadIndex(ctx); err != nil {
+	if err := n.ReadIndex(ctx); err != nil { // waits until all committed entries are applied
 		return err
 	}
 	return n.Checkpoint()

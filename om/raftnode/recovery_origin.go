@@ -27,15 +27,17 @@ func (n *Node) RecoveryLacks(recovery, index uint64) bool {
 	return lacks && own == n.Identity().Recovery
 }
 
-// OriginLacks is RecoveryLacks for the directory of a stopped om. It also returns the id of that last recovery.
+// OriginLacks reports whether the state in dir was recovered from an older state than the given one, and so lacks
+// changes. A state is named by the id of its last recovery and by a log index. own is the id of the recovery that was
+// made in dir, or 0 if there was none.
 func OriginLacks(dir string, recovery, index uint64) (own uint64, lacks bool) {
-	var from, last uint64
+	var originRecovery, originIndex uint64
 	text, _ := os.ReadFile(filepath.Join(dir, originFile)) // a missing file does not parse
-	if _, err := fmt.Sscanf(string(text), originFormat, &own, &from, &last); err != nil {
+	if _, err := fmt.Sscanf(string(text), originFormat, &own, &originRecovery, &originIndex); err != nil {
 		return 0, false
 	}
-	if recovery != from { // indexes of different recoveries cannot be compared
-		return own, recovery > from
+	if recovery != originRecovery { // indexes of different recoveries cannot be compared
+		return own, recovery > originRecovery
 	}
-	return own, index > last
+	return own, index > originIndex
 }

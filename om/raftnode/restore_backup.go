@@ -84,7 +84,8 @@ func Restore(dir, id string, stream io.Reader, now time.Time, edits ...func(*tab
 	return nil
 }
 
-// editTables changes the tables in dir, as entries of this term after index would. It returns the last index.
+// editTables commits the changes of edit to the tables in dir, and repeats edit while it returns ErrEditAgain. Each
+// commit counts as one more log entry of this term after index. It returns the index of the last commit.
 func editTables(dir string, index, term uint64, edit func(*table.Txn) error) (uint64, error) {
 	db, err := table.Open(dir, table.Options{})
 	if err != nil {

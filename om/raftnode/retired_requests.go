@@ -15,8 +15,9 @@ var errRetired = errors.New(`the log has a step of "ozone admin revoke" that onl
 // journalCheckedFile in the directory says that the table can be built again from the journal by this version.
 const journalCheckedFile = "journal-checked"
 
-// dropRetiredRequests writes a new base if the journal has a retired request, which an earlier version has applied to
-// the table. Otherwise the loss of the table would stop the store, perhaps months after the upgrade.
+// dropRetiredRequests writes a new base if the journal has a retired request: one that an earlier version has applied
+// to the table, and that this version cannot replay. Otherwise a lost table could not be rebuilt, perhaps months after
+// the upgrade. base and applied are the indexes of the journal's base and of the table.
 func (n *Node) dropRetiredRequests(base, applied uint64) error {
 	marker := filepath.Join(n.cfg.Dir, journalCheckedFile)
 	if _, err := os.Stat(marker); err == nil {

@@ -13,16 +13,16 @@ import (
 )
 
 const (
-	// scrubRest: after reading for some time, the scrub rests nine times as long, so it takes a tenth of the disk.
-	scrubRest = 9
-	// startRest replaces scrubRest for a requested scrub, and for the first pass over a table that
+	// longRestFactor: after reading for some time, the scrub rests nine times as long, so it takes a tenth of the disk.
+	longRestFactor = 9
+	// shortRestFactor replaces longRestFactor for a requested scrub, and for the first pass over a table that
 	// Open has not verified.
-	startRest = 1
+	shortRestFactor = 1
 )
 
-// scrubLoop completes the verification of Open, and then verifies the table and the log every
-// ScrubPeriod. Damage terminates the process, while the journal or the other oms can still replace
-// what is damaged. The next Open says what to do.
+// scrubLoop verifies the table and the log every ScrubPeriod. If Open has skipped the verification of a large table,
+// the first pass runs at once, with shorter pauses. Damage terminates the process, so that the state is replaced while
+// the journal or the other oms still have a good copy. The next Open says what to do.
 func (n *Node) scrubLoop() {
 	if n.cfg.ScrubPeriod <= 0 {
 		return
@@ -32,11 +32,11 @@ func (n *Node) scrubLoop() {
 		unverified = db.Unverified()
 		return nil
 	})
-	if unverified && n.isFatal(n.scrub(startRest)) {
+	if unverified && n.isFatal(n.scrub(shortRestFactor)) {
 		return
 	}
 	for ticks.Sleep(n.ctx, n.cfg.ScrubPeriod) {
-		if n.isFatal(n.scrub(scrubRest)) {
+		if n.isFatal(n.scrub(longRestFactor)) {
 			return
 		}
 	}
@@ -79,7 +79,7 @@ func (n *Node) Scrub() (damage []*ompb.Finding, err error) {
 	// Reading repairs some damage without an error, which only these two counters show.
 	dropped := n.logs.dropped.Load()
 	rewritten := n.rewrittenTables()
-	if err = n.scrub(startRest); err == nil {
+	if err = n.scrub(shortRestFactor); err == nil {
 		err = n.verifyStart()
 	} else if n.isFatal(err) {
 		return nil, err
@@ -91,6 +91,8 @@ func (n *Node) Scrub() (damage []*ompb.Finding, err error) {
 		add(ompb.Finding_NOTE, "the log had a damaged entry, which the metadata database no longer needs")
 	}
 	err = n.blameBadSector(err)
+	// Damage ends the process, so that the next start replaces the state. An om with the only copy goes on instead,
+	// because a backup is possible only while it runs.
 	isDamaged := errors.Is(err, ErrDamaged) || errors.Is(err, ErrCorruptLog)
 	switch {
 	case isDamaged && n.hasOnlyCopy():
@@ -128,7 +130,8 @@ func (n *Node) scrub(rest time.Duration) (err error) {
 	began := time.Now()
 	throttle := func() (goOn bool) {
 		if took := time.Since(began); took > 10*time.Millisecond {
-			ticks.Sleep(n.ctx, rest*min(took, time.Minute)) // the process may have been frozen
+			// The limit keeps a process that was frozen for hours from resting even longer.
+			ticks.Sleep(n.ctx, rest*min(took, time.Minute))
 			began = time.Now()
 		}
 		return n.ctx.Err() == nil
@@ -148,7 +151,8 @@ func (n *Node) scrub(rest time.Duration) (err error) {
 		n.evictLog()
 		err = n.logs.verify(throttle)
 	}
-	if errors.Is(err, ErrCorruptLog) && n.Checkpoint() == nil { // the table may not need the bad entry any more
+	// After a checkpoint, the table may not need the bad entry any more. The second pass then deletes the entry.
+	if errors.Is(err, ErrCorruptLog) && n.Checkpoint() == nil {
 		err = n.logs.verify(throttle)
 	}
 	switch {

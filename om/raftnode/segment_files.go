@@ -50,7 +50,7 @@ func (s *segmentFiles) Delete(dir, name string) error {
 
 // Create implements types.VFS.
 func (s *segmentFiles) Create(dir, name string, size uint64) (types.WritableFile, error) {
-	if _, err := s.checkList(dir); err != nil {
+	if _, err := s.checkList(dir); err != nil { // another log may have been mounted at dir
 		return nil, err
 	}
 	file, err := s.VFS.Create(dir, name, size)
@@ -136,6 +136,8 @@ func (f *segmentFile) Sync() error {
 	if !wasDeleted && !wasReplaced {
 		return nil
 	}
+	// Restore the file only in the log's own directory, which is recognised by its list of segments. If the list is
+	// gone too, the scrub or the next start reports the damage.
 	if present, err := f.files.checkList(filepath.Dir(f.path)); err != nil || !present {
 		return err
 	}

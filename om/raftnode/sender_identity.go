@@ -66,9 +66,9 @@ func (c *contacts) get(id raft.ServerID) *contact {
 	return c.byID[id]
 }
 
-// meet records the sender of a message. It returns an error if the sender has another Identity. A node whose cluster
-// has no name yet matches every other.
-func (n *Node) meet(h raft.RPCHeader) error {
+// acceptSender records the sender of a message. It returns an error if the sender has another Identity. A node whose
+// cluster has no name yet matches every other.
+func (n *Node) acceptSender(h raft.RPCHeader) error {
 	from := decodeSender(h.Addr)
 	own := n.Identity()
 	areBothNamed := own.Cluster != "" && from.Cluster != ""
@@ -105,13 +105,14 @@ func (n *Node) addresses(c *contact, id raft.ServerID, logged raft.ServerAddress
 		}
 	}
 	if len(known) == 0 {
-		return []raft.ServerAddress{logged}
+		return []raft.ServerAddress{logged} // it is empty, but the callers need one element
 	}
 	return known
 }
 
-// failed switches to a raft member's next address after a call to target has failed, unless that has already happened.
-func (n *Node) failed(id raft.ServerID, logged, target raft.ServerAddress) {
+// tryNextAddress switches to a raft member's next address after a call to target has failed, unless that has already
+// happened.
+func (n *Node) tryNextAddress(id raft.ServerID, logged, target raft.ServerAddress) {
 	n.contacts.mu.Lock()
 	defer n.contacts.mu.Unlock()
 	c := n.contacts.get(id)

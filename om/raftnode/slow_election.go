@@ -29,9 +29,9 @@ type campaign struct {
 	lateVote  atomic.Pointer[time.Time] // when a member last needed more than an election timeout for its vote
 	lateWrite atomic.Pointer[time.Time] // when a follower was last slow to store entries
 
-	mu     sync.Mutex // also held while raft's timeouts are changed
-	active time.Time  // when the election was last seen to be under way
-	rival  time.Time  // when a member that has precedence last asked for a pre-vote
+	mu           sync.Mutex // also held while raft's timeouts are changed
+	active       time.Time  // when the election was last seen to be under way
+	rivalAskedAt time.Time  // when a member that has precedence last asked for a pre-vote
 }
 
 // hasSlowDisks reports whether this node, or a raft member whose vote it has asked for, has recently been slow.
@@ -63,7 +63,7 @@ func (n *Node) admitPreVote(req *raft.RequestPreVoteRequest) bool {
 	hasPrecedence := string(req.ID) < n.cfg.ID
 	isEqualRival := req.Term > n.raft.CurrentTerm() && req.LastLogIndex == n.raft.LastIndex()
 	if hasPrecedence && isEqualRival {
-		n.campaign.rival = time.Now()
+		n.campaign.rivalAskedAt = time.Now() // makes beforeOwnVote yield to the sender
 	}
 	return true
 }
@@ -75,34 +75,37 @@ func (n *Node) suspendElectionTimeout() {
 	n.suspendLocked()
 }
 
-// suspendLocked is suspendElectionTimeout for a caller that holds campaign.mu.
+// suspendLocked suspends the election timeout if disks are slow, so that the election does not start over while votes
+// are being written. The caller holds campaign.mu.
 func (n *Node) suspendLocked() {
-	resettable := n.cfg.HeartbeatTimeout > n.cfg.LeaseTimeout // resetTimers has to lower the heartbeat timeout
+	// resetTimers works by lowering the heartbeat timeout, which raft allows only down to the lease timeout.
+	resettable := n.cfg.HeartbeatTimeout > n.cfg.LeaseTimeout
 	if !resettable || !n.hasSlowDisks() {
 		return
 	}
-	n.campaign.active = time.Now()
+	n.campaign.active = time.Now() // watchCampaign ends the suspension once this is no longer renewed
 	if n.raft.State() != raft.Leader && !n.campaign.suspended.Swap(true) {
 		n.resetTimers()
 	}
 }
 
-// beforeOwnVote suspends the timeout before raft learns of a granted pre-vote, because raft then starts its timer and
-// waits for the disk. raft picks at random among pending events, so the new timeout gets a head start.
-//
-// The result is false if the node leaves this election to a rival. A rival that cannot win asks only once in an
-// election timeout, so a later attempt of this node succeeds.
+// beforeOwnVote is called when a peer has granted the pre-vote that this node requested at the time asked, and before
+// raft learns of that. It reports whether the node stands for election. On slow disks, the node yields to a rival with
+// precedence that has asked at about the same time. A rival that cannot win asks only once in an election timeout, so a
+// later attempt of this node succeeds.
 func (n *Node) beforeOwnVote(asked time.Time) (stands bool) {
 	n.campaign.mu.Lock()
 	// The pre-votes have crossed if the rival has asked after this node, or shortly before.
 	crossingBegins := asked.Add(-n.cfg.ElectionTimeout / 4)
-	stands = !n.hasSlowDisks() || n.campaign.rival.Before(crossingBegins)
+	stands = !n.hasSlowDisks() || n.campaign.rivalAskedAt.Before(crossingBegins)
 	if stands {
+		// raft is about to start its election timer, and then to wait for the disk.
 		n.suspendLocked()
 	}
 	n.campaign.mu.Unlock()
 	if n.campaign.suspended.Load() {
-		ticks.Sleep(n.ctx, campaignGrace/10) // the head start
+		// raft picks at random among pending events. The pause lets it see the new timeout before the pre-vote.
+		ticks.Sleep(n.ctx, campaignGrace/10)
 	}
 	return stands
 }
@@ -136,6 +139,7 @@ func (n *Node) electionTimeout() time.Duration {
 // prolongTransfer gives a successor the time to store its term, until restore is called. After an election timeout,
 // raft would accept entries again, and the successor would lose the election because it lacks those entries.
 func (n *Node) prolongTransfer() (restore func()) {
+	// While any transfer is counted, resetTimers gives raft a longer election timeout.
 	count := func(change int32) {
 		n.campaign.mu.Lock()
 		defer n.campaign.mu.Unlock()
@@ -146,7 +150,9 @@ func (n *Node) prolongTransfer() (restore func()) {
 	return func() { count(-1) }
 }
 
-// awaitVote asks a raft member for its vote. A member that is asked again repeats its vote without another write.
+// awaitVote calls ask, which requests the vote of a raft member. The request is counted while it runs, so that the
+// election timeout stays suspended on slow disks. It is repeated if the transport gives up, which is cheap: a member
+// repeats its vote without another write.
 func (n *Node) awaitVote(id raft.ServerID, ask func() error) error {
 	c := &n.campaign
 	if _, silent := c.silent.Load(id); silent { // a peer that has missed the pre-vote must not prolong the election
@@ -158,7 +164,7 @@ func (n *Node) awaitVote(id raft.ServerID, ask func() error) error {
 		began := time.Now()
 		err := ask()
 		if now := time.Now(); now.Sub(began) > n.cfg.ElectionTimeout {
-			c.lateVote.Store(&now)
+			c.lateVote.Store(&now) // from now on, hasSlowDisks is true for a while
 		}
 		// On a slow disk, the vote may take longer than the transport waits.
 		hasTimedOut := err != nil && time.Since(began) >= responseTimeout

@@ -34,6 +34,7 @@ func (n *Node) checkpointLoop() {
 	retries := ticks.Backoff{First: checkpointTick, Longest: longestCheckpointRetry}
 	for range ticks.Every(n.ctx, checkpointTick) {
 		now := n.activity()
+		// The spool is the last export for a follower, which is kept for a while in case the transfer is repeated.
 		if now.at.After(spoolDue) {
 			spoolDue = now.at.Add(spoolKept)
 			if err := n.snaps.dropSpool(); err != nil {
@@ -50,7 +51,7 @@ func (n *Node) checkpointLoop() {
 		case err == nil:
 			last = now
 			retries.Reset()
-			ballast.Keep(n.cfg.Dir)
+			ballast.Keep(n.cfg.Dir) // sets space aside again for a time when the disk is full
 		case n.cfg.Journal != nil && n.fsm.db.Failed():
 			n.cfg.Fatal(err) // the table can be built again on another disk
 			return
@@ -73,9 +74,11 @@ func (n *Node) activity() activity {
 	return activity{time.Now(), n.fsm.applied.get(), n.fsm.requests.Load(), n.logBytes.Load()}
 }
 
-// isCheckpointDue reports whether entries lack a checkpoint, and have reached a limit of the configuration since the
-// last one. The entries are counted from the stored checkpoint, so it does not matter when they were applied.
+// isCheckpointDue reports whether enough entries, requests, bytes or time have accumulated since the last checkpoint.
+// last and now are the counters at that checkpoint and at present.
 func (n *Node) isCheckpointDue(last, now activity) bool {
+	// Count from the stored checkpoint, which includes entries from before a restart. The checkpoint can be ahead of
+	// the table, because some entries do not concern the table.
 	entries := now.applied - min(n.snaps.index(), now.applied)
 	requests := now.requests - last.requests
 	switch {

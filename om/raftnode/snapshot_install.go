@@ -26,7 +26,9 @@ func (k *sink) ID() string { return k.meta.ID }
 // Write receives the next bytes from the leader.
 func (k *sink) Write(b []byte) (int, error) {
 	if k.file == nil {
-		if !k.store.needed(k.meta.Index, k.meta.Term) { // that has changed since filter checked it
+		// peerTransport.filter drops needless snapshots, but the node may have caught up since. raft would then delete
+		// the acknowledged entries after the snapshot.
+		if !k.store.needed(k.meta.Index, k.meta.Term) {
 			return 0, fmt.Errorf("raftnode: this node already has entry %d of the received snapshot", k.meta.Index)
 		}
 		f, err := os.Create(filepath.Join(k.store.dir, incomingFile))
@@ -44,7 +46,7 @@ func (k *sink) Write(b []byte) (int, error) {
 // Close completes a received snapshot, from which raft then restores the FSM. The file is not
 // synced: after a crash the leader sends it again.
 func (k *sink) Close() error {
-	if k.file == nil {
+	if k.file == nil { // a local checkpoint, which has no content
 		return nil
 	}
 	path := k.file.Name()
@@ -88,8 +90,8 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	}
 	failpoint.Hit("om/restore-after-checkpoint")
 	f.snaps.adoptTerms(index, term)
-	defer f.advanced()
-	return f.loaded()
+	defer f.advanced() // writes the identity of the new table to its file, once the next line has loaded it
+	return f.loadFromTable()
 }
 
 // swap replaces the table. It panics on failure, because no table is left to continue with.
@@ -144,12 +146,12 @@ func (s *snapshots) finishInstall(applied uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	path := filepath.Join(s.dir, installingFile)
-	m, err := readCheckpoint(path)
-	if err != nil || m == nil {
+	pending, err := readCheckpoint(path)
+	if err != nil || pending == nil {
 		return err
 	}
-	if applied >= m.TableIndex {
-		if err := s.setCheckpoint(m); err != nil {
+	if applied >= pending.TableIndex { // the table was replaced
+		if err := s.setCheckpoint(pending); err != nil {
 			return err
 		}
 	}

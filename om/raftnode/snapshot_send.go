@@ -90,6 +90,7 @@ func (s *snapshots) export() (*snapshotFile, error) {
 		return nil, err
 	}
 	defer file.Close()
+	// sparing makes the export fail before it fills the disk.
 	buf := bufio.NewWriterSize(&sparing{file: file}, 1<<20)
 	failpoint.Hit("om/snapshot-mid-export")
 	out := &snapshotFile{path: path}

@@ -80,31 +80,32 @@ func (s *snapshots) check(applied, newest uint64) error {
 	if err := s.finishInstall(applied); err != nil {
 		return err
 	}
-	var m checkpoint
+	var saved checkpoint
 	if s.checkpoint != nil {
-		m = *s.checkpoint
+		saved = *s.checkpoint
 	}
-	if applied < m.TableIndex {
+	if applied < saved.TableIndex {
 		return fmt.Errorf("raftnode: the table is at entry %d, but the checkpoint says %d: "+
-			"state was lost; wipe this node and let it rejoin", applied, m.TableIndex)
+			"state was lost; wipe this node and let it rejoin", applied, saved.TableIndex)
 	}
 	last, err := s.logs.LastIndex()
 	if err != nil {
 		return err
 	}
+	// The file of votes has an index that the log is known to have reached.
 	reached, err := s.logs.reached()
 	if err != nil {
 		return err
 	}
 	end := max(last, s.logs.purged) // an empty log still knows where it ended
 	reached = max(reached, newest)
-	lacksAppliedEntry := reached > max(end, m.Meta.Index)
-	lacksCheckpointEntry := m.LogReaches && end < m.Meta.Index // only a received snapshot may be ahead of the log
+	lacksAppliedEntry := reached > max(end, saved.Meta.Index)
+	lacksCheckpointEntry := saved.LogReaches && end < saved.Meta.Index // only a received snapshot is ahead of the log
 	if lacksAppliedEntry || lacksCheckpointEntry {
 		return fmt.Errorf("%w: the end of the log was lost: the log ends at entry %d, but entry %d was already applied",
-			ErrCorruptLog, end, max(reached, m.Meta.Index))
+			ErrCorruptLog, end, max(reached, saved.Meta.Index))
 	}
-	return s.dropReplacedLog(m.Meta, last)
+	return s.dropReplacedLog(saved.Meta, last)
 }
 
 // dropReplacedLog deletes a log that ends before the checkpoint, or has another entry at its index. Such a log remains

@@ -36,7 +36,7 @@ func (s *termStore) SetUint64(key []byte, value uint64) error {
 		return nil
 	case string(key) != currentTermKey:
 		return s.votes.SetUint64(key, value)
-	case value != 0 && value == s.durable:
+	case value != 0 && value == s.durable: // the file has this current term already
 		return nil
 	}
 	s.durable = 0 // after a failed write, the file may have either term
@@ -52,6 +52,8 @@ func (s *termStore) Set(key, value []byte) error {
 	if string(key) != voteCandidateKey {
 		return s.votes.Set(key, value)
 	}
+	// raft stores a vote in two calls: first its term, which SetUint64 has held back, and now the candidate. One write
+	// for both saves syncs, and a crash cannot leave the new term beside the old candidate.
 	s.storing.Lock()
 	defer s.storing.Unlock()
 	return s.setAll(map[string][]byte{

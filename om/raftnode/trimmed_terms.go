@@ -61,9 +61,11 @@ func (n *Node) recordTerms(first, last uint64) error {
 	return n.snaps.writeTerms(spans)
 }
 
-// termsWith returns the recorded terms and those of the log from first to last, or nil if the log cannot tell.
+// termsWith returns the recorded terms of the deleted entries, extended by the terms of the log entries from first to
+// last. It returns nil if those entries may not be committed.
 func (n *Node) termsWith(first, last uint64) (termSpans, error) {
 	applied, term := n.fsm.position()
+	// The entries are known to be committed if they are applied, and the log agrees with the table.
 	if applied < last || !n.logs.hasEntry(applied, term) {
 		return nil, nil // a snapshot is replacing this log, whose end may not be committed
 	}
@@ -134,7 +136,8 @@ type snapshotOrigin struct {
 
 const originMark = " origin="
 
-// addOrigin completes the header of a snapshot that this node sends.
+// addOrigin adds the terms of this node's past entries to a snapshot that it sends, and whether it has committed
+// anything since its start. The receiver needs both to recognise a snapshot from another history.
 func (n *Node) addOrigin(req *raft.InstallSnapshotRequest) error {
 	first, _ := n.logs.FirstIndex()
 	spans, _ := n.termsWith(first, req.LastLogIndex)
@@ -142,6 +145,7 @@ func (n *Node) addOrigin(req *raft.InstallSnapshotRequest) error {
 		spans = n.snaps.trimmedTerms()
 	}
 	text, err := json.Marshal(snapshotOrigin{Trimmed: spans, Unconfirmed: n.raft.CommitIndex() == 0})
+	// raft's request has no field for this, so the text follows the address of the sender.
 	req.Addr = bytes.Join([][]byte{req.Addr, text}, []byte(originMark))
 	return err
 }

@@ -18,9 +18,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/table"
 )
 
-// verifyStart opens the node's files by their names, as the next start will. A running node would not
-// notice damage there, because it has their content in memory, or has them open. It returns ErrDamaged, or
-// an error of the environment. The node changes its files meanwhile, so only a persistent error counts.
+// verifyStart checks that the next start will work, by opening the node's files by their names. A running node would
+// not notice damage there, because it has their content in memory, or has them open. It returns ErrDamaged, or an error
+// of the environment. The node changes its files meanwhile, so only a persistent error counts.
 func (n *Node) verifyStart() (err error) {
 	for pause := 10 * time.Millisecond; pause < time.Second; pause *= 3 { // five attempts in about a second
 		err = n.fsm.use((*table.DB).VerifyStart)

@@ -138,7 +138,7 @@ func noVote(path string, first, second error) error {
 		path, first, second)
 }
 
-// encode returns a copy: checksum, length, JSON, zeros.
+// encode returns one of the two copies in the file of votes: checksum, length, JSON, and zeros as padding.
 func (b ballot) encode() ([]byte, error) {
 	body, err := json.Marshal(b)
 	if err != nil {
@@ -190,7 +190,7 @@ func (v *votes) write(b ballot) error {
 			return err
 		}
 		if now := time.Now(); now.Sub(began) >= slowSync {
-			v.slowProgress.Store(&now)
+			v.slowProgress.Store(&now) // elections and clients wait longer for a disk that is slow but works
 		}
 	}
 	return nil
@@ -201,8 +201,8 @@ func (v *votes) scrub() (repaired bool, err error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	want, err := v.now.encode()
-	has, _ := uncached.ReadFile(v.path) // a file that is missing or unreadable differs too
-	if err != nil || bytes.HasPrefix(has, append(want, want...)) {
+	has, _ := uncached.ReadFile(v.path)                            // a file that is missing or unreadable differs too
+	if err != nil || bytes.HasPrefix(has, append(want, want...)) { // the file holds the vote twice
 		return false, err
 	}
 	// The open file may have been deleted or replaced, so write a new file and open that. If opening
@@ -235,6 +235,7 @@ func (v *votes) setAll(values map[string][]byte) error {
 	if err := v.write(next); err != nil {
 		return err
 	}
+	// Readers take only this second lock, so that they never wait for the disk.
 	v.reading.Lock()
 	defer v.reading.Unlock()
 	v.now = next
