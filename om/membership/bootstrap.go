@@ -64,23 +64,23 @@ func (m *Member) decideBootstrap() (bootstrap bool, err error) {
 	return false, context.Cause(m.ctx)
 }
 
-// verdict evaluates the peers' responses. It returns the leader to join, "" to start a new group, or why
-// neither is possible.
+// verdict decides from the peers' responses what an empty om does. If why is set, the om must wait for that reason.
+// Otherwise it joins leader, or starts a new group if leader is "" too.
 func (m *Member) verdict(responses map[string]peerResponse) (leader, why string) {
-	var silent, begun, foreign []string
+	var silent, withState, foreign []string
 	for _, p := range m.cfg.Peers {
 		a, asked := responses[p.ID]
 		switch {
 		case !asked:
 			continue // this om
-		case a.err == nil && m.otherKey(a.info):
+		case a.err == nil && m.hasOtherSecretKey(a.info):
 			return "", keyMismatch(p.ID)
 		case errors.As(a.err, new(*foreignError)):
 			foreign = append(foreign, a.err.Error())
 		case a.err != nil:
 			silent = append(silent, fmt.Sprintf("%s (%v)", p.ID, a.err))
 		case !a.info.Fresh:
-			begun = append(begun, p.ID)
+			withState = append(withState, p.ID)
 			if l := a.info.Leader; l != "" && l != m.cfg.ID {
 				leader = l
 			}
@@ -94,9 +94,9 @@ func (m *Member) verdict(responses map[string]peerResponse) (leader, why string)
 		return leader, ""
 	case len(foreign) > 0:
 		return "", m.describeForeign(foreign)
-	case len(begun) > 0:
-		return "", fmt.Sprintf("%s %s part of a group that has no leader at the moment", strings.Join(begun, ", "),
-			english.PluralWord(len(begun), "is", "are"))
+	case len(withState) > 0:
+		return "", fmt.Sprintf("%s %s part of a group that has no leader at the moment", strings.Join(withState, ", "),
+			english.PluralWord(len(withState), "is", "are"))
 	case len(silent) > 0 && m.cfg.JoinOnly:
 		return "", "no answer from " + strings.Join(silent, ", ")
 	case m.cfg.JoinOnly:

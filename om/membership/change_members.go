@@ -55,13 +55,13 @@ func (m *Member) Info() (*ompb.Response, error) {
 	if err != nil {
 		return nil, ozerr.Wrap(ozerr.Unavailable, err, "read the members of the group")
 	}
-	id, err := m.ClusterID()
+	cluster, err := m.ClusterID()
 	if err != nil {
 		return nil, err
 	}
 	recovery := m.node.Identity().Recovery
 	info := &ompb.GroupInfo{Process: m.process, Recovery: recovery, FeatureLevel: m.supportedLevel(), Id: m.cfg.ID,
-		ClusterId: id, Fresh: g.Fresh && id == "", Leader: g.Leader, Term: g.Term, Applied: g.Applied,
+		ClusterId: cluster, Fresh: g.Fresh && cluster == "", Leader: g.Leader, Term: g.Term, Applied: g.Applied,
 		SecretKey: m.cfg.SecretKey, FurtherSecretKeys: m.cfg.FurtherSecretKeys, Machine: m.cfg.Machine,
 		Acknowledged: m.progress.fromDatanodes()}
 	if info.Sums, err = m.node.RowSums(); err != nil {
@@ -69,9 +69,9 @@ func (m *Member) Info() (*ompb.Response, error) {
 	}
 	m.Clocks.report(info)
 	info.Disk = m.diskTrouble()
-	info.Replaced = raftnode.DescribeDamaged(m.cfg.Dir)
+	info.Replaced = raftnode.DescribeDamaged(m.cfg.Dir) // the states that were quarantined
 	info.Place = m.location
-	info.Joined = m.joined()
+	info.Joined = m.joined() // which directory each om has used last
 	if m.peers != nil && g.Leader != "" {
 		info.CaughtUp = m.node.CaughtUp() == nil && m.Incomplete() == nil
 	}
@@ -203,7 +203,7 @@ const (
 // could not even agree on the change, and would stop.
 func (m *Member) canSpare(ctx context.Context, id string) error {
 	if !m.Leads() {
-		return nil // the node returns the leader's address
+		return nil // the removal itself then fails with NotLeader and the leader's address
 	}
 	voters := 0
 	silent := []string{}
@@ -224,8 +224,9 @@ func (m *Member) canSpare(ctx context.Context, id string) error {
 	return nil
 }
 
-// watchMembership compares keys with the leader, and asks for a vote when this om is a learner that has
-// caught up.
+// watchMembership does the regular duties of a raft member. Each om compares its key of S3 secrets with the leader's
+// once. The leader records changed addresses. A learner asks to become a voter, and the voters record its directory,
+// without which it is not promoted.
 func (m *Member) watchMembership() {
 	compared := m.cfg.SecretKey == nil // in open mode, there is no key to compare
 	for range ticks.Every(m.ctx, memberTick) {
@@ -239,7 +240,7 @@ func (m *Member) watchMembership() {
 		if m.Leads() {
 			m.recordAddresses()
 		}
-		if !m.learns() {
+		if !m.isLearner() {
 			if m.cfg.JoinOnly && m.Voters() < len(m.node.Roles()) { // another om is about to get its vote
 				m.noteDirectories(m.askPeers(m.ctx))
 			}
@@ -260,8 +261,8 @@ func (m *Member) recordAddresses() {
 	}
 }
 
-// learns reports whether this om is a raft member without a vote.
-func (m *Member) learns() bool {
+// isLearner reports whether this om is a raft member without a vote.
+func (m *Member) isLearner() bool {
 	for _, r := range m.node.Roles() {
 		if r.ID == m.cfg.ID {
 			return !r.Voter

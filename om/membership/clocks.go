@@ -113,23 +113,26 @@ const datanodeClock = "datanode/"
 func (m *Member) watchClocks() {
 	for round := 0; ; round++ {
 		next := time.After(ticks.About(m.cfg.ClockInterval))
-		if len(m.node.Roles()) == 1 { // for example after a recovery
+		// The only raft member, for example after a recovery, must not wait for the clocks of configured peers.
+		if len(m.node.Roles()) == 1 {
 			m.Clocks.Alone()
 		}
+		// The peers are asked in some rounds only, but in every round until the first of them has answered (Blind).
 		isDue := round%clockRounds == 0 || m.Clocks.Status().Blind
-		ask := m.peers != nil && isDue
-		if ask {
+		asksPeers := m.peers != nil && isDue
+		if asksPeers {
 			responses := m.askPeers(m.ctx) // they include the time
 			// The other regular comparisons with the peers use the same responses.
 			m.noteForeign(responses)
 			m.noteDirectories(responses)
 			m.compareRows(responses)
 		}
+		// The true time cannot be earlier than that of the last applied request.
 		m.Clocks.Passed(m.node.Earliest())
 		now, before := m.Clocks.check()
 		m.logClock(now, before)
 		leadsWithWrongClock := now.Offset != 0 && m.Leads()
-		if ask && leadsWithWrongClock {
+		if asksPeers && leadsWithWrongClock {
 			m.leaveLead()
 		}
 		select {
@@ -140,7 +143,8 @@ func (m *Member) watchClocks() {
 	}
 }
 
-// logClock logs a change between good and wrong.
+// logClock logs when this om's clock becomes wrong or good again, and when it is suspiciously far ahead of the last
+// change of the metadata (Late). now and before are the results of the last two comparisons.
 func (m *Member) logClock(now, before truetime.Status) {
 	if now.Late() && !before.Late() {
 		m.log.Warn().Stringer("clock", now).

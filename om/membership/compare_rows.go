@@ -22,7 +22,8 @@ func difference(own, theirs []*ompb.RowSum) string {
 	return ""
 }
 
-// outvoted returns the difference to a sum that more than half of the oms share, "" if there is none.
+// outvoted describes how this om's rows differ from those on which more than half of the group agrees after the same
+// entry. It returns "" if there is no such majority against this om. oms is the size of the group.
 func outvoted(own []*ompb.RowSum, responses map[string]peerResponse, oms int) string {
 	type rowSum struct{ index, term, rows, hash uint64 }
 	votes := map[rowSum]map[string]bool{} // the ids of the oms that report each sum

@@ -38,12 +38,13 @@ func (m *Member) identity() raftnode.Identity {
 	return raftnode.NotedIdentity(m.cfg.Dir)
 }
 
-// dismissForeign replaces the responses of foreign oms with errors.
+// dismissForeign replaces the responses of oms from another cluster or another recovery with errors.
 func (m *Member) dismissForeign(responses map[string]peerResponse) {
 	own := m.identity()
 	if own.Cluster == "" { // an empty om first chooses the cluster that it will join
 		for id, a := range responses {
-			if a.info.GetUnadopted() { // it may be the copy from a drill
+			// No datanode follows this recovered om yet, so it may only be a copy on which a recovery is rehearsed.
+			if a.info.GetUnadopted() {
 				responses[id] = peerResponse{err: errors.New("its metadata waits for " + ompb.AdoptCommand)}
 			}
 		}
@@ -56,7 +57,8 @@ func (m *Member) dismissForeign(responses map[string]peerResponse) {
 	}
 }
 
-// identityToJoin returns the identity for an om that has none: the latest recovery of the cluster of most others.
+// identityToJoin returns the identity for an om that has none yet. It chooses the cluster to which most of the
+// answering oms belong, and the latest recovery that any om of that cluster reports.
 func identityToJoin(responses map[string]peerResponse) (i raftnode.Identity) {
 	var all []*ompb.GroupInfo
 	for _, a := range responses {
@@ -121,10 +123,10 @@ func (m *Member) outnumbered(responses map[string]peerResponse) error {
 	own := 1                         // oms of this om's cluster, including itself
 	foreign := map[string][]string{} // ids by cluster
 	for _, a := range responses {
-		var s *foreignError
+		var other *foreignError
 		switch {
-		case errors.As(a.err, &s) && s.identity.Cluster != identity.Cluster:
-			foreign[s.identity.Cluster] = append(foreign[s.identity.Cluster], s.id)
+		case errors.As(a.err, &other) && other.identity.Cluster != identity.Cluster:
+			foreign[other.identity.Cluster] = append(foreign[other.identity.Cluster], other.id)
 		case a.err == nil && !a.info.Fresh:
 			own++
 		}

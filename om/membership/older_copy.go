@@ -69,7 +69,7 @@ func (p *progress) fromDatanodes() (index uint64) {
 	return index
 }
 
-// peer notes the indexes that another om has applied and has received from datanodes.
+// peer notes up to which log index the cluster has acknowledged changes, as far as another om knows.
 func (p *progress) peer(info *ompb.GroupInfo) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -77,15 +77,17 @@ func (p *progress) peer(info *ompb.GroupInfo) {
 		p.oms = map[string]uint64{}
 	}
 	p.oms[info.Id] = max(info.Applied, info.Acknowledged)
+	// Acknowledged is what datanodes have told the peer. The word of one datanode is enough to end the wait for
+	// reports, whereas the peer's own index may be outdated.
 	if info.Acknowledged > 0 {
 		p.known.Store(true)
 	}
 }
 
-// acknowledged returns the index that a leader's log must reach. known is false until enough oms or
-// datanodes have reported.
+// acknowledged returns the index that a candidate's log must reach to get this om's vote. While known is false, the om
+// votes for nobody: too few oms or datanodes have reported, or its directory may be outdated.
 func (p *progress) acknowledged() (index uint64, known bool) {
-	if p.complete.Load() {
+	if p.complete.Load() { // this om has every acknowledged change, so raft's own comparison of logs is enough
 		return 0, true
 	}
 	p.mu.Lock()
@@ -103,10 +105,11 @@ func (p *progress) acknowledged() (index uint64, known bool) {
 	return index, hasLatestDirectory
 }
 
-// learnProgress asks the other oms until this one has all acknowledged changes and knows a leader.
+// learnProgress asks the other oms until this one has all acknowledged changes and knows a leader. Their answers go
+// into m.progress, which decides whether this om may vote.
 func (m *Member) learnProgress() {
 	began := time.Now()
-	noticed := time.Now()
+	lastWarning := time.Now()
 	records := map[string]*ompb.GroupInfo{} // the answers that say which directory this om has used last
 	for m.ctx.Err() == nil {
 		answered := 1 // this om
@@ -120,11 +123,13 @@ func (m *Member) learnProgress() {
 				records[id] = a.info
 			}
 		}
-		// An outdated directory is harmless once it has caught up.
+		// An om that has used a newer directory since must not vote with this one, until this one has caught up.
 		m.progress.replaced.Store(wasReplaced(m.cfg.ID, m.joined(), records) && m.node.CaughtUp() != nil)
+		// The directory has now been compared with a peer's record, or there is no other voter that could have one.
 		if len(records) > 0 || m.Voters() == 1 {
 			m.progress.unchecked.Store(false)
 		}
+		// Silent oms delay the vote only for a limited time.
 		if answered == len(m.cfg.Peers) || time.Since(began) > progressWait {
 			m.progress.known.Store(true)
 		}
@@ -133,8 +138,8 @@ func (m *Member) learnProgress() {
 			m.progress.complete.Store(true)
 			return
 		}
-		if why != nil && time.Since(noticed) >= waitNotice {
-			noticed = time.Now()
+		if why != nil && time.Since(lastWarning) >= waitNotice {
+			lastWarning = time.Now()
 			m.log.Warn().Err(why).Msg("this metadata server does not vote yet")
 		}
 		ticks.Sleep(m.ctx, askPause)
@@ -143,7 +148,7 @@ func (m *Member) learnProgress() {
 
 // Incomplete returns why this om cannot be elected yet, nil if it can.
 func (m *Member) Incomplete() error {
-	index, known := m.progress.acknowledged()
+	acknowledged, known := m.progress.acknowledged()
 	last := m.node.LastIndex()
 	switch {
 	case m.progress.replaced.Load():
@@ -152,10 +157,10 @@ func (m *Member) Incomplete() error {
 			"if those are lost for good, see docs/guides/metadata-recovery.md", m.cfg.Dir)
 	case !known:
 		return errors.New("waiting for the other metadata servers or a datanode to report the last acknowledged change")
-	case last < index:
+	case last < acknowledged:
 		return fmt.Errorf("the log of this metadata server ends at entry %d, but the cluster has acknowledged "+
 			"changes up to entry %d; start the metadata servers that have them; "+
-			"if they are lost for good, see docs/guides/metadata-recovery.md", last, index)
+			"if they are lost for good, see docs/guides/metadata-recovery.md", last, acknowledged)
 	}
 	return nil
 }

@@ -28,6 +28,8 @@ func (m *Member) Open() (*raftnode.Node, error) {
 	return node, nil
 }
 
+// open opens the raft node. If its state is damaged or has diverged, and the other oms have a leader, it moves the
+// state aside and opens an empty node, which rejoins the group.
 func (m *Member) open() (*raftnode.Node, error) {
 	if err := m.checkKeys(); err != nil {
 		return nil, err
@@ -44,11 +46,11 @@ func (m *Member) open() (*raftnode.Node, error) {
 	}
 	m.setStatus("its state cannot be used; looking for a leader to rejoin the group: " + err.Error())
 	m.log.Error().Err(err).Msg("the state cannot be used; looking for a leader to rejoin the group")
-	leader, silence := m.findLeader()
+	leader, whyNoLeader := m.findLeader()
 	if leader == "" {
 		return nil, fmt.Errorf(
 			"%w; could not rejoin the group: no leader of the other metadata servers was found (%s): "+
-				"start them first", err, silence)
+				"start them first", err, whyNoLeader)
 	}
 	aside, moveErr := raftnode.QuarantineState(m.cfg.Dir, err, time.Now())
 	if moveErr != nil {
@@ -86,12 +88,13 @@ func (m *Member) findLeader() (leader, why string) {
 		responses := m.askPeers(ctx)
 		for id, a := range responses {
 			leads := a.hasState() && a.info.Leader == id
-			if leads && !m.otherKey(a.info) {
+			if leads && !m.hasOtherSecretKey(a.info) {
 				return id, ""
 			}
 		}
-		if _, said := m.verdict(responses); said != "" {
-			why = said
+		// Keep the latest explanation for the timeout. verdict sees no obstacle if all peers are empty.
+		if _, obstacle := m.verdict(responses); obstacle != "" {
+			why = obstacle
 		} else if why == "" {
 			why = "they have no cluster yet"
 		}

@@ -24,7 +24,8 @@ import (
 // joinedFile has the content of GroupInfo.Joined for the other oms, as JSON.
 const joinedFile = raftnode.PeersJoinedFile
 
-// peersJoined returns the content of the joinedFile. The map is empty if the file is missing or damaged.
+// peersJoined returns which directory each peer has used last: by the id of the om, the time at which that directory
+// joined the group. The map is empty if the file is missing or damaged.
 func (m *Member) peersJoined() (joined map[string]int64) {
 	text, err := os.ReadFile(filepath.Join(m.cfg.Dir, joinedFile))
 	if err == nil {
@@ -46,36 +47,37 @@ func (m *Member) joined() map[string]int64 {
 	return joined
 }
 
-// noteDirectories records the directory of each om that joins or has caught up. The times only identify directories,
-// and are not ordered, because a clock may have been wrong.
+// noteDirectories records on disk which directory each peer uses, if the peer joins or has caught up. A directory is
+// identified by the time at which it joined the group. A later time does not mean a newer directory, because a clock
+// may have been wrong.
 func (m *Member) noteDirectories(responses map[string]peerResponse) {
-	if !m.cfg.JoinOnly {
+	if !m.cfg.JoinOnly { // other oms never change their directories by themselves
 		return
 	}
 	m.noting.Lock()
 	defer m.noting.Unlock()
 	noted := m.peersJoined()
-	joined := maps.Clone(noted)
-	learns := map[string]bool{}
+	updated := maps.Clone(noted)
+	isLearner := map[string]bool{}
 	for _, r := range m.node.Roles() {
-		learns[r.ID] = !r.Voter && hasLeader(m.node)
+		isLearner[r.ID] = !r.Voter && hasLeader(m.node)
 	}
 	for id, a := range responses {
-		at := a.info.GetJoined()[id]
-		if a.err != nil || at <= 0 {
+		directory := a.info.GetJoined()[id]
+		if a.err != nil || directory <= 0 {
 			continue
 		}
 		// A voter that lags may be running on an outdated directory, which must not replace the record.
-		isJoining := noted[id] == 0 || learns[id]
+		isJoining := noted[id] == 0 || isLearner[id]
 		isUpToDate := a.info.CaughtUp || a.info.Leader == id
 		if isJoining || isUpToDate {
-			joined[id] = at
+			updated[id] = directory
 		}
 	}
-	if maps.Equal(joined, noted) {
+	if maps.Equal(updated, noted) {
 		return
 	}
-	text, err := json.Marshal(joined)
+	text, err := json.Marshal(updated)
 	if err == nil {
 		err = atomicfile.ReplaceFile(filepath.Join(m.cfg.Dir, joinedFile), text, atomicfile.Sync)
 	}
@@ -89,6 +91,7 @@ func (m *Member) noteDirectories(responses map[string]peerResponse) {
 //
 // The records of a learner or of a replaced directory may be outdated, so the third om can overrule them.
 func wasReplaced(id string, own map[string]int64, peers map[string]*ompb.GroupInfo) bool {
+	// The maps identify the directory of each om by the time at which it joined the group.
 	if own[id] <= 0 { // the directory has never joined
 		return false
 	}
@@ -101,8 +104,9 @@ func wasReplaced(id string, own map[string]int64, peers map[string]*ompb.GroupIn
 	return false
 }
 
-// isOverruled reports whether a third om confirms the directory of the om id, while the peer that contradicts it is a
-// learner, or runs on a replaced directory itself. The other arguments are those of wasReplaced.
+// isOverruled reports whether to ignore a peer which says that the om id has used another directory. It is ignored if a
+// third om confirms the present directory, and the peer is a learner or runs on a replaced directory itself. own holds
+// the directories that the om id has recorded, by om, and peers holds the answers of the other oms.
 func isOverruled(peer *ompb.GroupInfo, id string, own map[string]int64, peers map[string]*ompb.GroupInfo) bool {
 	peerVotes := slices.ContainsFunc(peer.Members, func(r *ompb.Role) bool {
 		return r.Id == peer.Id && r.Role != "LEARNER"
@@ -121,11 +125,12 @@ func isOverruled(peer *ompb.GroupInfo, id string, own map[string]int64, peers ma
 
 // checkRecorded returns an error unless this learner and every voter have recorded each other's directories.
 func (m *Member) checkRecorded(ctx context.Context) error {
-	if !m.cfg.JoinOnly {
+	if !m.cfg.JoinOnly { // other oms never change their directories by themselves
 		return nil
 	}
 	responses := m.askPeers(ctx)
 	m.noteDirectories(responses)
+	// own and theirs map the id of an om to the time at which its directory joined, or to 0 without a record.
 	own := m.joined()
 	for _, r := range m.node.Roles() {
 		theirs := responses[r.ID].info.GetJoined()

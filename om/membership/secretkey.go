@@ -16,8 +16,8 @@ import (
 // decrypt neither secrets nor the keys of block tokens. So it refuses to start, or stops as soon as it
 // finds out.
 
-// otherKey reports whether a peer's key of S3 secrets is incompatible with the key of this om.
-func (m *Member) otherKey(info *ompb.GroupInfo) bool {
+// hasOtherSecretKey reports whether a peer's key of S3 secrets is incompatible with the key of this om.
+func (m *Member) hasOtherSecretKey(info *ompb.GroupInfo) bool {
 	if len(info.GetSecretKey()) == 0 || bytes.Equal(info.SecretKey, m.cfg.SecretKey) {
 		return false
 	}
@@ -43,14 +43,15 @@ func (m *Member) checkKeys() error {
 		return nil
 	}
 	for id, a := range m.askPeers(m.ctx) {
-		if a.hasState() && m.otherKey(a.info) {
+		if a.hasState() && m.hasOtherSecretKey(a.info) {
 			return fmt.Errorf("%w: %s", ErrOtherSecretKey, keyMismatch(id))
 		}
 	}
 	return nil
 }
 
-// compareKeys compares keys with the leader. done is false if there is no other leader now.
+// compareKeys returns an error if the leader has another key of S3 secrets. If no other om leads or the leader does not
+// answer, done is false without an error, and the caller tries again later.
 func (m *Member) compareKeys() (done bool, err error) {
 	g, err := m.node.Group()
 	anotherLeads := g.Leader != "" && g.Leader != m.cfg.ID
@@ -58,7 +59,7 @@ func (m *Member) compareKeys() (done bool, err error) {
 		return false, nil
 	}
 	info, err := m.askGroup(m.ctx, g.Leader)
-	if err == nil && m.otherKey(info) {
+	if err == nil && m.hasOtherSecretKey(info) {
 		return false, errors.New(keyMismatch(g.Leader))
 	}
 	return err == nil, nil

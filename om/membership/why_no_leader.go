@@ -18,10 +18,10 @@ const outageAfter = 3 * time.Second
 
 // watchLeader finds out why there is no leader, for Outage and ExplainNoLeader.
 func (m *Member) watchLeader() {
-	led := time.Now()
+	lastSawLeader := time.Now()
 	for range ticks.Every(m.ctx, memberTick) {
 		if hasLeader(m.node) {
-			led = time.Now()
+			lastSawLeader = time.Now()
 			m.noLeader.Store(nil)
 			if m.outage.Swap(nil) != nil {
 				m.log.Info().Msg("the metadata servers have a leader again")
@@ -29,8 +29,10 @@ func (m *Member) watchLeader() {
 			continue
 		}
 		why := m.explainOutage()
+		// Clients get the reason at once (noLeader). It becomes an outage, which is logged once, only if it lasts
+		// longer than an election.
 		m.noLeader.Store(&why)
-		if time.Since(led) < outageAfter {
+		if time.Since(lastSawLeader) < outageAfter {
 			continue
 		}
 		if m.outage.Swap(&why) == nil && m.ctx.Err() == nil {
@@ -53,7 +55,9 @@ func (m *Member) Outage() error {
 
 // explainOutage asks the other oms, and returns the most likely reason why there is no leader, with the remedy.
 func (m *Member) explainOutage() string {
-	if err := m.Incomplete(); err != nil && m.identity().Cluster == "" { // datanodes remember what empty oms have lost
+	// An om without a cluster id is empty. If datanodes report changes all the same, the metadata was lost, which
+	// matters more than who answers. For other oms, missing changes are the last reason to be tried.
+	if err := m.Incomplete(); err != nil && m.identity().Cluster == "" {
 		return err.Error()
 	}
 	var silent, empty []string
