@@ -74,6 +74,8 @@ func Announce(dirs []string, s Store) (withdraw func() error, err error) {
 	return nil, errors.Join(failed...)
 }
 
+// announce writes text to a new file in dir, and keeps the file locked until withdraw is called. The lock shows readers
+// that the store still runs.
 func announce(dir string, text []byte) (withdraw func() error, err error) {
 	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, err
@@ -125,7 +127,7 @@ func read(name string) (s Store, ok bool) {
 	// A running store holds the lock of its file, so this attempt must fail.
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB); !errors.Is(err, unix.EWOULDBLOCK) {
 		if err == nil {
-			_ = os.Remove(name) // its process has died; the next caller tries again
+			_ = os.Remove(name) // the lock was free, so the store has died and left its file behind
 		}
 		return s, false
 	}
