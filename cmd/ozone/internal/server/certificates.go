@@ -25,8 +25,8 @@ func certsDir(given, home string) string {
 	return given
 }
 
-// certificates returns the settings for the certificates in dir: its own, which is the default, and
-// those in its subfolders, for other host names. There are none without a certificate in dir.
+// certificates returns the settings for the certificates in dir and, for other host names, in its subfolders. The
+// certificate of dir itself comes first, and so is the default. The result is nil if there is no certificate.
 func certificates(dir string) (map[string]string, error) {
 	if dir == "" {
 		return nil, nil

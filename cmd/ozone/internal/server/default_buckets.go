@@ -26,7 +26,8 @@ type newBucket struct {
 	access string // of anonymous users: a key of cli.AnonymousAccess
 }
 
-// newBuckets returns the buckets that variables ask for, and the folders in dir unless it is "".
+// newBuckets returns the buckets to create at the start: those that variables ask for, and one for each empty folder in
+// the data directory dir. dir is "" for a store on several disks.
 func newBuckets(env *environment, dir string) ([]newBucket, error) {
 	buckets, err := defaultBuckets(env.get("MINIO_DEFAULT_BUCKETS", "S3_BUCKET"))
 	if err != nil || dir == "" {
@@ -34,7 +35,7 @@ func newBuckets(env *environment, dir string) ([]newBucket, error) {
 	}
 	folders, withFiles, err := folderBuckets(dir)
 	for _, folder := range withFiles {
-		env.overridden = append(env.overridden,
+		env.warnings = append(env.warnings,
 			folder+` is no bucket, because it has files: upload them with "ozone mc mirror"`)
 	}
 	return append(buckets, folders...), err
@@ -73,9 +74,9 @@ func folderBuckets(dir string) (buckets []newBucket, withFiles []string, _ error
 		switch {
 		case err != nil:
 			continue // a folder that cannot be read belongs to something else
-		case !slices.ContainsFunc(inside, isVisible):
+		case !slices.ContainsFunc(inside, isVisible): // a folder with only hidden files counts as empty
 			buckets = append(buckets, newBucket{e.Name(), "none"})
-		case !strings.HasPrefix(e.Name(), "datanode-"):
+		case !strings.HasPrefix(e.Name(), "datanode-"): // the store's own folders also have valid bucket names
 			withFiles = append(withFiles, filepath.Join(dir, e.Name()))
 		}
 	}
@@ -111,7 +112,7 @@ func createAll(ctx context.Context, c *client.Client, dir string, buckets []newB
 			return err
 		}
 		if dir != "" {
-			_ = os.Remove(filepath.Join(dir, b.name))
+			_ = os.Remove(filepath.Join(dir, b.name)) // a bucket from a variable may have no folder
 		}
 	}
 	return nil

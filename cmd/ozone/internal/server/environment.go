@@ -22,7 +22,7 @@ type environment struct {
 	read    map[string]bool
 	secrets string // the folder of mounted secrets
 
-	overridden []string // warnings about variables whose keys are set in another way
+	warnings []string // for the end of the start, such as about variables that a setting overrides
 }
 
 // secretsDir is where container engines mount secrets.
@@ -79,7 +79,8 @@ func unquote(s string) string {
 	return s
 }
 
-// get returns the value of the first of the names that is set, "" if none is.
+// get returns the value of the first of the names that is set, "" if none is. It marks all the names as read, so that
+// none of them is reported as unsupported.
 func (e *environment) get(names ...string) string {
 	value := ""
 	for _, name := range names {
@@ -96,6 +97,7 @@ func (e *environment) get(names ...string) string {
 // error: the server must not start with other credentials than intended.
 func (e *environment) secret(name string) (string, error) {
 	path := e.get(name + "_FILE")
+	// Like MinIO's image, use a mounted secret with the usual name even if no variable points to it.
 	if file := defaultSecrets[name]; path == "" && file != "" {
 		if _, err := os.Stat(filepath.Join(e.secrets, file)); !errors.Is(err, fs.ErrNotExist) {
 			path = filepath.Join(e.secrets, file)
@@ -128,7 +130,8 @@ const (
 	minSecretKey      = 8
 )
 
-// credentials returns the credentials of the first pair of variables that is set.
+// credentials returns the credentials of the first pair of variables that is set. If no pair is set, it returns the
+// default credentials.
 func (e *environment) credentials() (credentials, error) {
 	found := credentials{accessKey: defaultCredential, secretKey: defaultCredential}
 	for _, pair := range [][2]string{
@@ -143,7 +146,7 @@ func (e *environment) credentials() (credentials, error) {
 		switch {
 		case err != nil:
 			return found, err
-		case found.source != "": // the pair was read only so that it is not reported as unsupported
+		case found.source != "": // an earlier pair has won; this one was read so as not to be reported as unsupported
 			continue
 		case access == "" && secret == "":
 			continue
@@ -210,7 +213,8 @@ var harmless = []string{
 func (e *environment) unsupported() []string {
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(e.values)) {
-		isExpanded := name == "MINIO_OPTS" && e.values["INVOCATION_ID"] != "" // by the unit of systemd
+		// systemd sets INVOCATION_ID. Its unit has already turned MINIO_OPTS into arguments of the command.
+		isExpanded := name == "MINIO_OPTS" && e.values["INVOCATION_ID"] != ""
 		isIgnored := strings.HasPrefix(name, "MINIO_") && !e.read[name]
 		isHarmless := slices.Contains(harmless, name) || isExpanded
 		if isIgnored && !isHarmless {

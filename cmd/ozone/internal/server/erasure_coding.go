@@ -42,16 +42,19 @@ const (
 	maxShards = 16 // as in MinIO
 )
 
-// schemeOf returns the scheme for MinIO's EC:N, which is N parity shards among the shards on all disks.
+// schemeOf returns the scheme for MinIO's EC:N, which is N parity shards among the shards on all disks. For example,
+// EC:2 on six disks gives four data shards and two parity shards. mostShards returns over how many disks a stripe with
+// some parity can be spread.
 func schemeOf(value string, mostShards func(parity int) int) (string, error) {
 	number, ok := strings.CutPrefix(value, "EC:")
 	parity, err := strconv.Atoi(number)
 	isWellFormed := ok && err == nil
 	folders := mostShards(math.MaxInt) // with unlimited parity, every folder can have a shard
-	most := min(folders/2, maxParity)
-	isInRange := 1 <= parity && parity <= most
+	mostParity := min(folders/2, maxParity)
+	isInRange := 1 <= parity && parity <= mostParity
 	if !isWellFormed || !isInRange {
-		return "", fmt.Errorf("invalid value %q; with %d folders, use EC:N with N from 1 to %d", value, folders, most)
+		return "", fmt.Errorf("invalid value %q; with %d folders, use EC:N with N from 1 to %d",
+			value, folders, mostParity)
 	}
 	return client.Scheme{Data: min(mostShards(parity), maxShards) - parity, Parity: parity}.String(), nil
 }

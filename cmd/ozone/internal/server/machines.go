@@ -19,12 +19,12 @@ const adminKeyVariable = "OZONE_ADMIN_KEY"
 
 // findMachine returns this machine's part in the cluster whose disks have these URLs. S3 gets the port of the URLs.
 func findMachine(ctx context.Context, c *conf.Config, env *environment, urls []string) (*standalone.Machine, error) {
-	s3 := "ozone.s3g.http-address"
+	s3Setting := "ozone.s3g.http-address"
 	hasCertificate := c.String("mini.s3g.tls.cert.file") != ""
 	if hasCertificate {
-		s3 = "ozone.s3g.https-address"
+		s3Setting = "ozone.s3g.https-address"
 	}
-	host, port, _ := net.SplitHostPort(c.String(s3)) // conf has checked the address
+	host, port, _ := net.SplitHostPort(c.String(s3Setting)) // conf has checked the address
 	topology, err := machines.Parse(urls, port)
 	if err != nil {
 		return nil, cli.Usagef("%v", err)
@@ -41,14 +41,14 @@ func findMachine(ctx context.Context, c *conf.Config, env *environment, urls []s
 		return nil, cli.Usagef("%v", err)
 	}
 	m.DefaultFolders = defaultFolders(m.Self.Host)
-	switch named := strconv.Itoa(m.Self.Port); {
-	case named == port:
+	switch portOfURLs := strconv.Itoa(m.Self.Port); {
+	case portOfURLs == port:
 		return m, nil
-	case c.IsSet(s3):
+	case c.IsSet(s3Setting):
 		return nil, cli.Usagef("the command line has port %s, but the address of S3 has port %s (%s): make them equal",
-			named, port, c.Source(s3))
+			portOfURLs, port, c.Source(s3Setting))
 	default:
-		return m, c.Set(s3, net.JoinHostPort(host, named), "command line")
+		return m, c.Set(s3Setting, net.JoinHostPort(host, portOfURLs), "command line")
 	}
 }
 

@@ -17,7 +17,7 @@ type ignoredFlag struct {
 	why      string
 }
 
-// ignoredFlags returns the table of these flags.
+// ignoredFlags returns the flags of MinIO's server that are accepted but have no effect, each with the reason.
 func ignoredFlags() []ignoredFlag {
 	const (
 		compatible = "the store always computes ETags as S3 does"

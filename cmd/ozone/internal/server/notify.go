@@ -30,6 +30,7 @@ func (p properties) ignore(names ...string) {
 func (e *environment) notificationTargets() ([]string, error) {
 	var targets []string
 	for _, name := range slices.Sorted(maps.Keys(e.values)) {
+		// MINIO_NOTIFY_KAFKA_ENABLE_ORDERS has the kind "KAFKA" and the id "_ORDERS".
 		kind, id, ok := strings.Cut(strings.TrimPrefix(name, "MINIO_NOTIFY_"), "_ENABLE")
 		convert := targetKinds[kind]
 		enablesTarget := ok && strings.HasPrefix(name, "MINIO_NOTIFY_")
@@ -58,7 +59,8 @@ var targetKinds = map[string]func(properties) (string, error){
 	"WEBHOOK": webhook, "NATS": nats, "KAFKA": kafka, "AMQP": amqp, "MQTT": mqtt,
 }
 
-// webhook sends the token as a bearer token.
+// webhook converts MinIO's properties of a webhook to the URL of a notification target. The token becomes the password
+// of that URL, as in webhook:https://:TOKEN@host/path, and is later sent as a bearer token.
 func webhook(get properties) (string, error) {
 	scheme, rest, ok := strings.Cut(get("ENDPOINT"), "://")
 	if !ok {
@@ -74,6 +76,7 @@ func nats(get properties) (string, error) {
 	return "nats://" + get("ADDRESS") + "/" + get("SUBJECT"), nil
 }
 
+// kafka converts MinIO's properties of a Kafka target to the URL of a notification target.
 func kafka(get properties) (string, error) {
 	brokers := strings.Split(get("BROKERS"), ",")
 	u := url.URL{Scheme: "kafka", Host: brokers[0], Path: "/" + get("TOPIC")}
@@ -105,7 +108,8 @@ func kafka(get properties) (string, error) {
 	return u.String(), nil
 }
 
-// amqp always sends persistent messages and waits for confirmations.
+// amqp converts MinIO's properties of an AMQP target to the URL of a notification target. The target always sends
+// persistent messages and waits for confirmations, so the properties for that are ignored.
 func amqp(get properties) (string, error) {
 	u, err := url.Parse(get("URL"))
 	if err != nil || !slices.Contains([]string{"amqp", "amqps"}, u.Scheme) {
@@ -132,7 +136,8 @@ func amqp(get properties) (string, error) {
 	return u.String(), nil
 }
 
-// mqtt always uses quality of service 1.
+// mqtt converts MinIO's properties of an MQTT target to the URL of a notification target. The target always uses
+// quality of service 1.
 func mqtt(get properties) (string, error) {
 	scheme, host, _ := strings.Cut(get("BROKER"), "://")
 	u := url.URL{Host: host, Path: "/" + get("TOPIC")}

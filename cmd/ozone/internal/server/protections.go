@@ -34,7 +34,7 @@ func isOn(value string) bool {
 	return slices.Contains([]string{"on", "true", "t", "1", "enabled"}, strings.ToLower(value))
 }
 
-// checkProtections returns an error for the first of the protections that is in use.
+// checkProtections returns an error if a variable turns on a security feature of MinIO that this store lacks.
 func (e *environment) checkProtections() error {
 	for _, name := range slices.Sorted(maps.Keys(e.values)) {
 		for _, p := range protections {
@@ -50,17 +50,18 @@ func (e *environment) checkProtections() error {
 // auditWebhook adds the settings for the webhook of MinIO's audit log, if one is enabled.
 func (e *environment) auditWebhook(set map[string]string) error {
 	const prefix = "MINIO_AUDIT_WEBHOOK_"
-	const url = "mini.s3g.audit.webhook.url"
+	const urlSetting = "mini.s3g.audit.webhook.url"
 	for name := range e.values {
+		// The variables of one webhook share a suffix, which may be empty: ENABLE_X belongs to ENDPOINT_X.
 		id, ok := strings.CutPrefix(name, prefix+"ENABLE")
 		if !ok || isOff(e.get(name)) {
 			continue
 		}
 		endpoint := e.get(prefix + "ENDPOINT" + id)
-		if endpoint == "" || set[url] != "" {
+		if endpoint == "" || set[urlSetting] != "" { // the setting exists if another webhook is enabled too
 			return cli.Usagef("the audit log can go to one webhook, which needs %sENDPOINT%s", prefix, id)
 		}
-		set[url] = endpoint
+		set[urlSetting] = endpoint
 		set["mini.s3g.audit.webhook.token"] = e.get(prefix + "AUTH_TOKEN" + id)
 	}
 	return nil

@@ -141,7 +141,7 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 	if err != nil {
 		return nil, err
 	}
-	env.overridden = append(env.overridden, o.flagWarnings...)
+	env.warnings = append(env.warnings, o.flagWarnings...)
 	if err := o.configure(c, env, s.Home); err != nil {
 		return nil, err
 	}
@@ -199,7 +199,7 @@ func (o *options) chooseFolders(ctx context.Context, s *cli.Session, c *conf.Con
 		return "", configureSchemes(c, env, o.Machine.Topology.MostShards)
 	}
 	if env.get(adminKeyVariable) != "" {
-		env.overridden = append(env.overridden, adminKeyVariable+" has no effect on one machine")
+		env.warnings = append(env.warnings, adminKeyVariable+" has no effect on one machine")
 	}
 	o.DataDir = dirs[0]
 	if len(dirs) == 1 {
@@ -215,8 +215,9 @@ func isRestored(ctx context.Context, store *client.Client) bool {
 	return state.GetRestore().GetPaused()
 }
 
-// startStore starts the store. If another store on this machine has om's port, om takes a free one, which commands
-// find, unless the command line asks for that port.
+// startStore starts the store. If a port is in use, it tries once more with a free port for om, because another store
+// on this machine probably has the default one. Commands find the new port through package discovery. There is no
+// second attempt in a cluster, or if the command line has chosen om's port.
 func startStore(ctx context.Context, o standalone.Options, warnings io.Writer) (*standalone.Cluster, error) {
 	cluster, err := standalone.Start(ctx, o)
 	isPortFixed := o.Machine != nil || strings.HasPrefix(o.Conf.Source(cli.OMAddressKey), "command line")
@@ -261,7 +262,7 @@ func printWarnings(w io.Writer, env *environment, c *conf.Config) {
 		fmt.Fprintf(w, "WARNING: the administrator has the default credentials %s:%s; "+
 			"set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD\n", c.String(accessKeySetting), defaultCredential)
 	}
-	for _, warning := range append(settingsWithoutEffect(c), env.overridden...) {
+	for _, warning := range append(settingsWithoutEffect(c), env.warnings...) {
 		fmt.Fprintln(w, "WARNING:", warning)
 	}
 	if names := env.unsupported(); len(names) > 0 {

@@ -267,7 +267,7 @@ func TestPrecedence(t *testing.T) {
 		c, env := testConfig(t, strings.Fields(test.defines)...), testEnvironment(t, "MINIO_ADDRESS="+test.variable)
 		err := options{address: test.flag}.configure(c, env, "")
 		got := fmt.Sprintf("http=%s https=%s warnings=%d", c.String("ozone.s3g.http-address"),
-			c.String("ozone.s3g.https-address"), len(env.overridden)+len(c.WithoutEffect(nil)))
+			c.String("ozone.s3g.https-address"), len(env.warnings)+len(c.WithoutEffect(nil)))
 		if err != nil || got != test.want {
 			t.Errorf("%+v: got %s, %v", test, got, err)
 		}

@@ -30,8 +30,8 @@ func (o options) recordFolders(folders []string) error {
 	return atomicfile.ReplaceFile(o.foldersFile, []byte(strings.Join(folders, "\n")+"\n"), atomicfile.Sync)
 }
 
-// settingsWithoutEffect returns warnings, except about the folders that the package's ozone-site.xml sets for the
-// separate servers. The administrator has not chosen those.
+// settingsWithoutEffect returns a warning for each setting that this store ignores. It leaves out the two folders that
+// the ozone-site.xml of the Debian package sets for separate servers, because the administrator has not chosen those.
 func settingsWithoutEffect(c *conf.Config) []string {
 	state := filepath.Dir(packageDir)
 	return c.WithoutEffect(func(key string) string {

@@ -27,7 +27,8 @@ func setDefaults(c *conf.Config) error {
 		"mini.log.level":                     "warn",
 		"ozone.s3g.bucket.recreate.conflict": "true",
 	})
-	if err != nil || !c.Bool("ozone.security.enabled") { // a store in open mode must refuse foreign web pages
+	// Web pages of any origin are allowed only in secure mode. In open mode, any page could use the store.
+	if err != nil || !c.Bool("ozone.security.enabled") {
 		return err
 	}
 	return c.SetDefaults(map[string]string{"mini.s3g.cors.origins": "*"})
@@ -70,13 +71,15 @@ func (o options) configureTLS(c *conf.Config, home string) error {
 // configureAddresses sets the addresses. As with MinIO, S3 has one address, which uses TLS if there is a certificate.
 func (o options) configureAddresses(c *conf.Config, env *environment) error {
 	const console = "mini.s3g.console.address"
+	// s3 is the setting that gets the address. The setting of the other protocol is empty by default.
 	s3 := "ozone.s3g.http-address"
-	other := "ozone.s3g.https-address"
+	unusedS3 := "ozone.s3g.https-address"
 	host := ""
 	if c.String("mini.s3g.tls.cert.file") != "" {
-		s3, other = other, s3 // S3's one address is that for HTTPS
-		if c.IsSet(other) {   // a certificate must not open more interfaces than the user has named
-			host, _, _ = net.SplitHostPort(c.String(other))
+		s3, unusedS3 = unusedS3, s3 // S3's one address is that for HTTPS
+		// If the user has limited HTTP to one interface, HTTPS must not listen on all of them.
+		if c.IsSet(unusedS3) {
+			host, _, _ = net.SplitHostPort(c.String(unusedS3))
 		}
 	}
 	address := func(variable, portVariable string) string {
@@ -85,18 +88,19 @@ func (o options) configureAddresses(c *conf.Config, env *environment) error {
 		}
 		return env.get(variable)
 	}
+	// All three calls run, from the weakest source to the strongest: defaults, variables, flags.
 	err := cmp.Or(
-		c.SetDefaults(map[string]string{s3: net.JoinHostPort(host, "9000"), other: ""}),
+		c.SetDefaults(map[string]string{s3: net.JoinHostPort(host, "9000"), unusedS3: ""}),
 		env.apply(c, "MinIO's variable", map[string]string{
 			s3:      address("MINIO_ADDRESS", "MINIO_API_PORT_NUMBER"),
 			console: address("MINIO_CONSOLE_ADDRESS", "MINIO_CONSOLE_PORT_NUMBER"),
 		}),
 		applyFlags(c, map[string]string{s3: o.address, console: o.consoleAddress}),
 	)
-	both := c.String(s3)
-	collides := both == c.String(other) && !strings.HasSuffix(both, ":0") // port 0 gives each listener a free port
+	s3Address := c.String(s3)
+	collides := s3Address == c.String(unusedS3) && !strings.HasSuffix(s3Address, ":0") // port 0 is any free port
 	if err == nil && collides {
-		return cli.Usagef("%s and %s are both %q: remove one setting, or name another port", s3, other, both)
+		return cli.Usagef("%s and %s are both %q: remove one setting, or name another port", s3, unusedS3, s3Address)
 	}
 	return err
 }
@@ -121,7 +125,7 @@ func (e *environment) apply(c *conf.Config, source string, settings map[string]s
 			continue
 		}
 		if c.IsSet(key) {
-			e.overridden = append(e.overridden, fmt.Sprintf("%s: %s overrides %s", c.Source(key), key, source))
+			e.warnings = append(e.warnings, fmt.Sprintf("%s: %s overrides %s", c.Source(key), key, source))
 		} else if err := c.Set(key, value, source); err != nil {
 			return cli.Usagef("%v", err)
 		}

@@ -44,6 +44,7 @@ func (e *environment) identityProvider(id string, set map[string]string) error {
 	// These two are read only so that singleSignOn does not refuse them.
 	get("COMMENT")
 	get("REDIRECT_URI_DYNAMIC") // without REDIRECT_URI, browsers always return to the address that they came from
+	// Read the variables of a disabled provider too, because singleSignOn refuses those that were never read.
 	found := map[string]string{}
 	for _, property := range openIDSettings {
 		if value := get(property); value != "" {
