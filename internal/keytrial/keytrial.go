@@ -85,6 +85,7 @@ func (all *Trials) Exchange(gateway *ompb.AnnounceGateway) *ompb.KeyTrial {
 	defer all.mu.Unlock()
 	// Poll ends a trial after answerTimeout, so a much older trial has been abandoned by its caller.
 	maps.DeleteFunc(all.byID, func(_ string, t *trial) bool { return time.Since(t.began) > 2*answerTimeout })
+	// A valid answer has one text for each key of the question, which is empty if the key works.
 	if t := all.byID[gateway.Answer.GetId()]; t != nil && len(gateway.Answer.GetErrors()) == len(t.question.Keys) {
 		t.errors[idOf(gateway)] = gateway.Answer.GetErrors()
 		t.progress = gateway.Answer.GetRewrap()
@@ -99,7 +100,9 @@ func (all *Trials) Exchange(gateway *ompb.AnnounceGateway) *ompb.KeyTrial {
 	return nil
 }
 
-// Poll begins a trial unless it has begun. It returns nil as long as one of the running gateways may still answer.
+// Poll registers a question for the gateways, unless it is known, and returns the result once they have answered. The
+// question asks them to try encryption keys, or is a step of a rewrap. The result is nil as long as a running gateway
+// may still answer.
 func (all *Trials) Poll(question *ompb.KeyTrial, running []*ompb.AnnounceGateway) *ompb.KeyTrialResult {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -126,6 +129,7 @@ func (all *Trials) Poll(question *ompb.KeyTrial, running []*ompb.AnnounceGateway
 		if time.Since(t.began) < answerTimeout {
 			return nil
 		}
+		// An answer has one text for each key, so a silent gateway fails for all keys.
 		t.errors[idOf(gateway)] = slices.Repeat([]string{"the gateway has not answered"}, len(t.question.Keys))
 	}
 	delete(all.byID, question.Id)

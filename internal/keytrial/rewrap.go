@@ -8,7 +8,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// pollRewrap gives a step of a rewrap to a running gateway. It returns nil as long as a gateway may still answer.
+// pollRewrap chooses the gateway that carries out a step of a rewrap, and returns its answer or a failure. It returns
+// nil as long as the answer may still come.
 func (t *trial) pollRewrap(running []*ompb.AnnounceGateway) *ompb.RewrapProgress {
 	if reason := objection(running); reason != "" {
 		return &ompb.RewrapProgress{Error: reason}
@@ -17,6 +18,7 @@ func (t *trial) pollRewrap(running []*ompb.AnnounceGateway) *ompb.RewrapProgress
 		return &ompb.RewrapProgress{Error: "no gateway has answered, and only gateways have the encryption keys"}
 	}
 	if len(running) > 0 {
+		// Exchange hands the step to this gateway at its next announcement, and stores the answer in t.progress.
 		t.worker = idOf(running[0])
 	}
 	return t.progress

@@ -156,9 +156,10 @@ func (a *Control) HeaderACL(r *request.Request, on *request.Resource) (*client.A
 	if !hasACLHeaders(r.Header) {
 		return nil, nil
 	}
-	me := r.CallerName()
+	owner := r.CallerName()
+	// Without a key, the request creates a bucket.
 	if r.Key == "" {
-		return a.readACLHeaders(r, me, "")
+		return a.readACLHeaders(r, owner, "")
 	}
 	b, err := a.BucketOf(r, on)
 	if err != nil {
@@ -167,24 +168,24 @@ func (a *Control) HeaderACL(r *request.Request, on *request.Resource) (*client.A
 	if b.ObjectOwnership == authz.BucketOwnerEnforced {
 		return nil, requireOwnersACL(r.Header)
 	}
-	full := r.Header.Get(cannedHeader) == bucketOwnerFullControl
-	if b.ObjectOwnership == authz.BucketOwnerPreferred && full {
-		me = b.Owner
+	givesBucketOwnerControl := r.Header.Get(cannedHeader) == bucketOwnerFullControl
+	if b.ObjectOwnership == authz.BucketOwnerPreferred && givesBucketOwnerControl {
+		owner = b.Owner
 	}
-	acl, err := a.readACLHeaders(r, me, b.Owner)
+	acl, err := a.readACLHeaders(r, owner, b.Owner)
 	if err != nil {
 		return nil, err
 	}
-	acl.Owner = me
+	acl.Owner = owner
 	if a.ignoresACL(r, on, b, acl) {
 		return nil, nil
 	}
 	return acl, CheckPublicACL(b, acl)
 }
 
-// ignoresACL reports whether a new object does not get the public ACL in x-amz-acl: the bucket ignores public
-// ACLs, and the caller may not set them. Applications that come from MinIO send such ACLs, which had no
-// effect there.
+// ignoresACL reports whether the public ACL in x-amz-acl is silently dropped from a new object, instead of failing the
+// upload. That is so if the bucket ignores public ACLs anyway, and the caller may not set them. Applications that come
+// from MinIO send such ACLs, which had no effect there.
 func (a *Control) ignoresACL(r *request.Request, on *request.Resource, b client.Bucket, acl *client.ACL) bool {
 	ignoresPublicACLs := b.PublicAccessBlock != nil && b.PublicAccessBlock.IgnorePublicACLs
 	if !a.Secure || !ignoresPublicACLs {

@@ -66,8 +66,8 @@ func (a *Control) identifySigner(r *request.Request) error {
 	return a.Identify(r, SecurityToken(r), func(secret string) error { return a.verifySignature(r, secret) })
 }
 
-// Identify finds the caller and verifies the signature. If that fails, the secret may have been
-// changed since it was cached. token is that of temporary credentials.
+// Identify finds the caller, calls verify with the caller's secret, and on success records the caller in r. If verify
+// fails with a cached secret, it tries again with the present one. token is that of temporary credentials, or "".
 func (a *Control) Identify(r *request.Request, token string, verify func(secret string) error) error {
 	for {
 		caller, secret, err := a.findCaller(r, token)
@@ -79,6 +79,7 @@ func (a *Control) Identify(r *request.Request, token string, verify func(secret 
 			continue // Outdated has dropped the cached secret, so findCaller asks om
 		}
 		if token == "" { // the secret of a session is random, and needs no protection from guessing
+			// Judge delays the answer if this client has sent many wrong signatures.
 			a.Guesses.Judge(r.Client, r.Auth.AccessKey, err == nil)
 		}
 		if err == nil {
@@ -94,6 +95,8 @@ func (a *Control) Identify(r *request.Request, token string, verify func(secret 
 // requests again uses the host of the gateway instead. Such a signature is valid only if that host
 // names the same bucket. Otherwise a signature for one bucket would be valid for another.
 func (a *Control) verifySignature(r *request.Request, secret string) error {
+	// Target.Sub is the parameter that selects the operation. If version 2 does not sign it, anyone with the URL could
+	// have added it.
 	if r.Auth.Kind == sigv4.QueryV2 && !sigv4.SignsV2(r.Target.Sub) {
 		return s3err.SignatureDoesNotMatch.Withf("Presigned URLs with %s need AWS Signature Version 4.", r.Target.Sub)
 	}
@@ -103,6 +106,7 @@ func (a *Control) verifySignature(r *request.Request, secret string) error {
 	if err == nil || r.Received.Host == r.Host {
 		return err
 	}
+	// A proxy has changed the host. r.Received is the request as it arrived, with the host of the gateway.
 	if request.VirtualBucket(r.Context(), r.Received.Host, a.Domains) != r.Auth.HostBucket {
 		return err
 	}
@@ -188,15 +192,18 @@ func queryToHeaders(r *request.Request) error {
 		case signatureParam(name):
 			continue
 		case !sigv4.QueryHeader(r.Auth.Kind, name):
+			// The parameter is no header. aws-sdk-js v2 adds some, such as Cache-Control, which AWS ignores.
 			if contentHeader(name) {
 				delete(r.Query, name)
 			}
 			continue
-		case payload.DescribesBody(name): // the signer had an empty body
+		case payload.DescribesBody(name):
+			// The URL was signed without the body, so this value describes an empty body and not the real one.
 			delete(r.Query, name)
 			continue
 		}
-		if strings.EqualFold(name, "x-amz-copy-source") { // the router has not seen it
+		// The operation has already been chosen by the headers, so it is too late to turn the request into a copy.
+		if strings.EqualFold(name, "x-amz-copy-source") {
 			return s3err.NotImplemented.With(
 				"x-amz-copy-source as a query parameter is not implemented. Send it as a header.")
 		}

@@ -31,23 +31,26 @@ func (a *Control) AllowOperation(r *request.Request, on *request.Resource) error
 		return a.allowBucketList(r, on)
 	}
 	if err := a.Allow(r, on, r.Action, r.KeyRef()); err != nil {
-		return a.deniedBucket(r, on, err)
+		return a.withBucketRegion(r, on, err)
 	}
 	// A conditional write reveals whether the object has a certain ETag, so it needs the right to read.
-	tags := request.Etags(slices.Concat(r.Header["If-Match"], r.Header["If-None-Match"]))
-	if len(tags) > 0 && slices.Contains(operationsWith("s3:if-match"), r.Op) {
+	etags := request.Etags(slices.Concat(r.Header["If-Match"], r.Header["If-None-Match"]))
+	if len(etags) > 0 && slices.Contains(operationsWith("s3:if-match"), r.Op) {
+		// A write compares the ETag of the current version. Only a deletion can address another version.
 		ref := r.CurrentRef()
 		if r.Op == "DeleteObject" {
 			ref = r.KeyRef()
 		}
-		if err := a.AllowETags(r, on, ref, tags); err != nil {
+		if err := a.AllowETags(r, on, ref, etags); err != nil {
 			return err
 		}
 	}
 	switch r.Op {
-	case "GetObjectAttributes": // needs two permissions
+	case "GetObjectAttributes":
+		// This operation needs s3:GetObject besides its own action.
 		return a.Allow(r, on, "s3:GetObject", r.KeyRef())
 	case "CreateMultipartUpload":
+		// Other anonymous callers could add parts to the upload, so the bucket policy must be meant for such uploads.
 		if client.Caller(r.Context()) == "" && !a.invitesUploads(r, on) {
 			return r.Deny("anonymous").With("Anonymous users cannot initiate multipart uploads.  Please authenticate.")
 		}
@@ -61,7 +64,7 @@ func (a *Control) AllowOperation(r *request.Request, on *request.Resource) error
 // them abort one, as that of "mc anonymous set upload" does, or it is in MinIO's language. AWS refuses them all,
 // because other anonymous callers could add parts.
 func (a *Control) invitesUploads(r *request.Request, on *request.Resource) bool {
-	n := Need{Action: "s3:AbortMultipartUpload", alias: "s3:PutObject", Bucket: *on.Bucket, Ref: r.CurrentRef()}
+	n := Need{Action: "s3:AbortMultipartUpload", minioAction: "s3:PutObject", Bucket: *on.Bucket, Ref: r.CurrentRef()}
 	return a.Decide(r.Unrecorded(), on, n) == nil
 }
 
@@ -72,15 +75,13 @@ func (a *Control) allowAdmin(r *request.Request) error {
 		Caller: client.Caller(r.Context()), Principal: r.Principal(), Action: r.Action, ARN: "arn:aws:s3:::" + r.Bucket,
 		ConditionKeys: &ConditionKeys{R: r},
 	}
-	return a.decided(r, q, q.Decide())
+	return a.enforce(r, q, q.Decide())
 }
 
-// allowUpload decides whether the caller may add parts to the addressed upload, or complete it: the object
-// will belong to its initiator, with the ACL, tags and locks of CreateMultipartUpload. Other users of the
-// account, and credentials that may do less than their user, need the permissions for these, too. If the upload
-// does not exist, the handler returns the error; ids are never used again.
+// allowUpload decides whether the caller may add parts to the addressed upload, or complete it.
 func (a *Control) allowUpload(r *request.Request, on *request.Resource) error {
 	up, err := a.UploadOf(r, on)
+	// The handler reports a missing upload. It cannot appear meanwhile, because ids are never used again.
 	if errors.Is(err, ozerr.NoSuchUpload) {
 		return nil
 	}
@@ -97,6 +98,9 @@ func (a *Control) allowUpload(r *request.Request, on *request.Resource) error {
 	case caller == "" || caller != up.Owner:
 		return r.Deny("another user initiated the upload")
 	}
+	// All users of IAM share one owner, the account, so the caller may not be the user who began the upload. The object
+	// gets the ACL, tags and lock of CreateMultipartUpload. Another user needs the rights to set these, and so do
+	// limited credentials, which may do less than their user.
 	isInitiator := up.Initiator == "" || up.Initiator == r.Initiator()
 	if isInitiator && !r.Limited() {
 		return nil
@@ -104,9 +108,9 @@ func (a *Control) allowUpload(r *request.Request, on *request.Resource) error {
 	return a.AllowProperties(r, on, up.Meta.Tags, &up.Protection)
 }
 
-// deniedBucket adds the region to the error of HeadBucket, as AWS does. goofys first sends
+// withBucketRegion adds the region to the error of HeadBucket, as AWS does. goofys first sends
 // HeadBucket unsigned, and signs further requests only if the error contains the region.
-func (a *Control) deniedBucket(r *request.Request, on *request.Resource, err error) error {
+func (a *Control) withBucketRegion(r *request.Request, on *request.Resource, err error) error {
 	if r.Op != "HeadBucket" || on.Bucket == nil {
 		return err
 	}
@@ -118,20 +122,20 @@ func (a *Control) deniedBucket(r *request.Request, on *request.Resource, err err
 
 // Need is a permission that a request needs, with the resource as om returned it.
 type Need struct {
-	Action string
-	Bucket client.Bucket
-	Ref    client.KeyRef
-	Object *client.Object // nil: it does not exist, or does not matter for the action
-	isNew  bool           // the request writes the object
-	copied bool           // the object is the source of a copy
-	shares bool           // the value of authz.Question.Shares
-	every  bool           // the value of authz.Question.EveryKey
-	alias  string         // the value of authz.Question.Alias
-	Gives  *request.Gives // nil: what the headers say
+	Action      string
+	Bucket      client.Bucket
+	Ref         client.KeyRef
+	Object      *client.Object // nil: it does not exist, or does not matter for the action
+	isNew       bool           // the request writes the object
+	copied      bool           // the object is the source of a copy
+	shares      bool           // the value of authz.Question.Shares
+	everyKey    bool           // the value of authz.Question.EveryKey
+	minioAction string         // the value of authz.Question.Alias
+	Gives       *request.Gives // nil: what the headers say
 }
 
-// Allow decides on an action on the addressed bucket, or on a key in it. The error is
-// AccessDenied, or the reason why there is no decision. The addressed object is looked up once.
+// Allow decides on an action on the addressed bucket, or on a key in it. The error is AccessDenied, or that of a failed
+// lookup. What it looks up is kept in on, so that the handler uses exactly what was authorized.
 func (a *Control) Allow(r *request.Request, on *request.Resource, action string, ref client.KeyRef) error {
 	if !a.Secure {
 		return nil
@@ -144,7 +148,7 @@ func (a *Control) Allow(r *request.Request, on *request.Resource, action string,
 			Bucket:        authz.Bucket{Name: r.Bucket},
 			ConditionKeys: &ConditionKeys{R: r, gives: on.Gives},
 		}
-		return a.decided(r, q, q.Decide())
+		return a.enforce(r, q, q.Decide())
 	}
 	if authz.NeedsObject(action) && on.Found == nil {
 		o, err := a.store.GetObject(r.Context(), ref, r.ExpectedOwner(on))
@@ -168,7 +172,7 @@ func (a *Control) Allow(r *request.Request, on *request.Resource, action string,
 			return err
 		}
 		if err == nil {
-			// The decision takes the owner of the upload from the object.
+			// The decision needs the owner of the upload, and expects it in the form of an object.
 			n.Object = &client.Object{ObjectInfo: client.ObjectInfo{Key: up.Key, Owner: up.Owner},
 				Bucket: client.Bucket{Owner: b.Owner}}
 		}
@@ -210,39 +214,41 @@ func sharesObject(acl *client.ACL, owner, bucketOwner string) bool {
 	return slices.ContainsFunc(acl.Grants, func(g client.Grant) bool { return !slices.Contains(ids[:], g.ID) })
 }
 
-// AllowSource decides whether the caller may read o, the source of a copy, or may know that it
-// does not exist. missing is the error of looking it up. If tags is true, it also decides whether
-// the caller may read the tags of o and give them to the copy.
+// AllowSource decides whether the caller may read o, the source of a copy, or may learn that it does not exist.
+// lookupErr is the error of looking it up. With copiesTags, the caller must also be allowed to read the tags of o and
+// give them to the copy.
 func (a *Control) AllowSource(r *request.Request, on *request.Resource, src client.KeyRef, o *client.Object,
-	missing error, tags bool) error {
-	lookupFailed := missing != nil && !storage.Absent(missing) // the handler returns that error
+	lookupErr error, copiesTags bool) error {
+	lookupFailed := lookupErr != nil && !storage.Absent(lookupErr) // the handler returns that error
 	if !a.Secure || lookupFailed {
 		return nil
 	}
 	read := Need{Action: "s3:GetObject", Bucket: o.Bucket, Ref: src, Object: o, copied: true}
-	if missing != nil {
+	if lookupErr != nil {
+		// The source does not exist, so its bucket needs a lookup of its own.
 		var err error
 		if read.Bucket, err = a.store.GetBucket(r.Context(), src.BucketRef, ""); err != nil {
 			return request.SourceError(src, r, err)
 		}
 		read.Object = nil
 	}
-	if err := a.Decide(r, on, read); err != nil || missing != nil {
+	if err := a.Decide(r, on, read); err != nil || lookupErr != nil {
 		return err
 	}
-	if !tags || len(o.Meta.Tags) == 0 {
+	if !copiesTags || len(o.Meta.Tags) == 0 {
 		return nil
 	}
 	read.Action = "s3:GetObjectTagging"
-	read.alias = "s3:GetObject"
+	read.minioAction = "s3:GetObject"
 	if err := a.Decide(r, on, read); err != nil {
 		return err
 	}
-	copied := &request.Gives{Tags: o.Meta.Tags} // as if they were in the request
+	// Conditions on the request's tags must also hold for inherited tags, so s3:PutObject is decided again with them.
+	copied := &request.Gives{Tags: o.Meta.Tags}
 	if err := a.AllowNew(r, on, Need{Action: "s3:PutObject", Gives: copied}); err != nil {
 		return err
 	}
-	return a.AllowNew(r, on, Need{Action: "s3:PutObjectTagging", alias: "s3:PutObject", Gives: copied})
+	return a.AllowNew(r, on, Need{Action: "s3:PutObjectTagging", minioAction: "s3:PutObject", Gives: copied})
 }
 
 // question returns the question that Decide answers, without the policy of the bucket. Actions on a
@@ -250,25 +256,29 @@ func (a *Control) AllowSource(r *request.Request, on *request.Resource, src clie
 func (a *Control) question(r *request.Request, on *request.Resource, n Need) *authz.Question {
 	q := &authz.Question{
 		Caller: client.Caller(r.Context()), Principal: r.Principal(), Action: n.Action, Key: n.Ref.Key,
-		Bucket: AccessBucket(n.Bucket), Shares: n.shares, Budget: r.Budget, Alias: n.alias, EveryKey: n.every,
+		Bucket: AccessBucket(n.Bucket), Shares: n.shares, Budget: r.Budget, Alias: n.minioAction, EveryKey: n.everyKey,
 	}
 	if !n.Ref.At.IsZero() {
 		q.Past = a.pastOf(r, n)
 	}
+	// For an earlier state of the bucket, authz checks the actions on versions itself.
 	if n.Ref.VersionID != "" && q.Past == nil {
 		q.Action = authz.WithVersion(n.Action)
 	}
-	if q.Past != nil && n.Object != nil { // the point in time selects the version
+	// The point in time has selected a version, whose id the condition key s3:VersionId must show.
+	if q.Past != nil && n.Object != nil {
 		n.Ref.VersionID = request.VersionName(n.Object.VersionID)
 	}
 	keys := &ConditionKeys{R: r, ref: n.Ref, object: n.Object, gives: n.Gives, isSource: n.copied}
 	if n.Object == nil && authz.NeedsObject(n.Action) { // a missing object has no tags, not those of the request
 		keys.object = new(client.Object)
 	}
+	// Parts take some condition keys from their upload. The other cases are for policies in MinIO's language: Alias is
+	// the action that MinIO asks for instead, and OrAlias a second one that it also accepts.
 	switch r.Op {
 	case "UploadPart", "UploadPartCopy", "CompleteMultipartUpload":
 		keys.upload = func() (client.Upload, error) { return a.UploadOf(r, on) }
-		// For the remaining operations, policies in MinIO's language use other actions than AWS's.
+
 	case "HeadBucket":
 		q.OrAlias = "s3:HeadBucket"
 	case "ListObjectVersions":
@@ -276,10 +286,12 @@ func (a *Control) question(r *request.Request, on *request.Resource, n Need) *au
 			q.OrAlias = "s3:ListBucket"
 		}
 	case "GetObjectAttributes":
+		// MinIO usually asks for s3:GetObject instead of s3:GetObjectVersion, but not in this operation.
 		q.Alias = q.Action
 	case "ListObjectAnnotations": // MinIO lacks it
 		q.Alias = "s3:GetObject"
 	case "PostObject":
+		// MinIO refuses anonymous forms whatever its policies say.
 		q.NotOnMinIO = q.Caller == ""
 	}
 	q.ConditionKeys = keys
@@ -289,19 +301,22 @@ func (a *Control) question(r *request.Request, on *request.Resource, n Need) *au
 	return q
 }
 
-// pastOf describes the earlier state that n is about.
+// pastOf describes the earlier state of the bucket that n reads, for the decision.
 func (a *Control) pastOf(r *request.Request, n Need) *authz.Past {
 	// beforeCaller reports whether both the bucket and its requested state are older than the caller.
 	beforeCaller := func() bool {
-		at := n.Ref.At.Time // zero for a position in om's log, which counts as old
+		// If the time is unknown, at stays zero, which errs towards a denial. That happens for a position in om's log,
+		// and if the snapshot cannot be looked up.
+		at := n.Ref.At.Time
 		if name := n.Ref.At.Snapshot; name != "" {
-			all, _ := a.store.ListSnapshots(r.Context(), n.Ref.BucketRef) // likewise after an error
+			all, _ := a.store.ListSnapshots(r.Context(), n.Ref.BucketRef)
 			if i := slices.IndexFunc(all, func(s client.Snapshot) bool { return s.Name == name }); i >= 0 {
 				at = all[i].Time
 			}
 		}
-		exists := r.Caller.Created.Truncate(time.Second).Add(time.Second) // IAM records only the second
-		return n.Bucket.Created.Before(exists) && at.Before(exists)
+		// IAM records only the second of the creation, so the end of that second is assumed.
+		callerCreated := r.Caller.Created.Truncate(time.Second).Add(time.Second)
+		return n.Bucket.Created.Before(callerCreated) && at.Before(callerCreated)
 	}
 	return &authz.Past{Folder: cmp.Or(r.Folder.Prefix, r.SourceFolder.Prefix), BeforeCaller: beforeCaller}
 }
@@ -313,10 +328,14 @@ func (a *Control) MayRead(r *request.Request, on *request.Resource, action strin
 	if !a.Secure {
 		return true, nil
 	}
+	// In a virtual folder such as ".snapshot/monday/", the reference also gets the point in time.
 	ref := r.Folder.Key(client.KeyRef{BucketRef: r.BucketRef(), Key: o.Key})
-	if r.Op == "ListObjectVersions" { // others address the current version, which needs no right to versions
+	// A version id makes the decision require the right to versions. Other listings show current versions, and omit the
+	// id.
+	if r.Op == "ListObjectVersions" {
 		ref.VersionID = o.VersionID
 	} else if r.Key != "" {
+		// The request is about one object, and says itself which version it means.
 		ref = r.KeyRef()
 	}
 	q := a.question(r, on, Need{Action: action, Bucket: b, Ref: ref, Object: o})
@@ -337,7 +356,7 @@ func (a *Control) Decide(r *request.Request, on *request.Resource, n Need) error
 	if q.Bucket.Policy, _, err = a.Policies.Of(r.Context(), n.Bucket); err != nil {
 		return err
 	}
-	if err := a.decided(r, q, q.Decide()); err != nil {
+	if err := a.enforce(r, q, q.Decide()); err != nil {
 		return err
 	}
 	// The rights may change while the body arrives, so Confirm must be able to repeat the decision.
@@ -364,8 +383,8 @@ func AccessObject(o *client.Object) *authz.Object {
 	return &authz.Object{Owner: ObjectOwner(o), Grants: grantsOf(o.ACL)}
 }
 
-// decided records a decision for the audit log, and returns AccessDenied for a denial.
-func (a *Control) decided(r *request.Request, q *authz.Question, d authz.Decision) error {
+// enforce records a decision for the audit log, and returns AccessDenied for a denial.
+func (a *Control) enforce(r *request.Request, q *authz.Question, d authz.Decision) error {
 	if !d.Allowed && r.Client.UntrustedProxy {
 		d.Reason += " (the client's address is unknown, because its proxy is not in mini.s3g.proxies.trusted)"
 	}
@@ -373,6 +392,7 @@ func (a *Control) decided(r *request.Request, q *authz.Question, d authz.Decisio
 	if !d.Allowed {
 		return s3err.AccessDenied
 	}
+	// Only tests set this hook.
 	if a.Granted != nil {
 		a.Granted(r, q)
 	}

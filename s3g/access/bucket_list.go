@@ -24,7 +24,7 @@ func (a *Control) allowBucketList(r *request.Request, on *request.Resource) erro
 		for _, b := range page {
 			if q := bucketInList(r, b.Name); q.Decide().Allowed {
 				on.SomeBuckets = true
-				return a.decided(r, q, q.Decide())
+				return a.enforce(r, q, q.Decide())
 			}
 			after = b.Name
 		}
@@ -51,6 +51,8 @@ func (a *Control) ListBuckets(r *request.Request, on *request.Resource, prefix,
 	o := client.ListBucketsOptions{Owner: a.OwnBuckets(r), Prefix: prefix, After: after, Limit: 1000}
 	for {
 		page, more, err := a.store.ListBuckets(r.Context(), o)
+		// SomeBuckets means that the caller lacks s3:ListAllMyBuckets, and sees only the buckets to which it has
+		// rights.
 		needsFilter := on.SomeBuckets && len(page) > 0
 		if err != nil || !needsFilter {
 			return page, more, err

@@ -12,9 +12,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// Confirm gives r the present rights of its caller and clears the lookups in on, so that all later decisions use
-// the present users and policies. It repeats the decisions that have been made. If operationAllowed is set, these
-// include AllowOperation, which looks up the object anew: the handler must change the version that was authorized.
+// Confirm authorizes a slow request again, with the users and policies as they are now. It repeats the decisions in
+// on.Granted. operationAllowed says that the request has passed AllowOperation before, which is then repeated too.
 func (a *Control) Confirm(r *request.Request, on *request.Resource, operationAllowed bool) error {
 	again, err := a.confirmCaller(r)
 	if err != nil {
@@ -22,6 +21,8 @@ func (a *Control) Confirm(r *request.Request, on *request.Resource, operationAll
 	}
 	granted := on.Granted
 	r.Caller = again.Caller
+	// Forget the bucket, the object and the upload, so that they are looked up anew. Only what the request's own
+	// document says stays valid.
 	*on = request.Resource{Gives: on.Gives}
 	for _, decideAgain := range granted {
 		if err := decideAgain(r.Unrecorded(), on); err != nil {
@@ -31,6 +32,7 @@ func (a *Control) Confirm(r *request.Request, on *request.Resource, operationAll
 	if !operationAllowed {
 		return nil
 	}
+	// This also puts the object back into on, so that the handler changes the version that was authorized.
 	return a.AllowOperation(again.Unrecorded(), on)
 }
 
@@ -71,10 +73,11 @@ func (a *Control) AuthenticateAgain(r *request.Request) (*request.Request, error
 	return a.confirmCaller(&again)
 }
 
-// confirmCaller returns r with the user or session as it is now, and fails if the credentials have been revoked. As in
-// AWS, a session has to be valid only at the start of a request.
+// confirmCaller returns a copy of r with the user or session as it is now, and fails if the credentials have been
+// revoked. As on AWS, a session that has merely expired since the start of the request stays valid.
 func (a *Control) confirmCaller(r *request.Request) (*request.Request, error) {
 	again := *r
+	// The decisions will be repeated, so they get a fresh limit on the work for policies.
 	again.Budget = new(authz.Budget)
 	if !a.Secure || r.Caller == nil {
 		return &again, nil

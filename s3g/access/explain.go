@@ -72,6 +72,7 @@ func Explain(ctx context.Context, store Explainer, who, action, resource string)
 	if err == nil {
 		q.Object = AccessObject(&o)
 	} else if q.Denied() { // people try out a Deny with a name that they make up, and want to see it apply
+		// A pretended object makes the reason name that Deny, instead of saying that the object is missing.
 		q.Object = &authz.Object{}
 	}
 	return q.Decide(), nil

@@ -12,13 +12,13 @@ import (
 func (a *Control) AllowFork(r *request.Request, on *request.Resource, source client.Bucket,
 	o *client.ForkOptions) error {
 	ref := client.KeyRef{BucketRef: client.S3Bucket(source.Name), At: o.At}
-	if err := a.Decide(r, on, Need{Action: "s3:ListBucket", Bucket: source, Ref: ref, every: true}); err != nil {
+	if err := a.Decide(r, on, Need{Action: "s3:ListBucket", Bucket: source, Ref: ref, everyKey: true}); err != nil {
 		return err
 	}
 	ref.Key = authz.AnyKey
 	decide := func(r *request.Request, action, owner string) error {
 		object := &client.Object{ObjectInfo: client.ObjectInfo{Key: ref.Key, Owner: owner}, Bucket: source}
-		return a.Decide(r, on, Need{Action: action, Bucket: source, Ref: ref, Object: object, every: true})
+		return a.Decide(r, on, Need{Action: action, Bucket: source, Ref: ref, Object: object, everyKey: true})
 	}
 	if err := decide(r, "s3:GetObject", source.Owner); err != nil {
 		return err
@@ -36,7 +36,9 @@ func (a *Control) AllowFork(r *request.Request, on *request.Resource, source cli
 	}
 	readsAllOwners := readable[len(readable)-1] == stranger
 	if !readsAllOwners {
-		o.Owners = append(readable, "", identity.Anonymous, identity.Account) // these count as the bucket's owner
+		// The fork gets only the objects of these owners. Objects of nobody, of anonymous callers and of the account
+		// count as those of the bucket's owner.
+		o.Owners = append(readable, "", identity.Anonymous, identity.Account)
 	}
 	return nil
 }

@@ -30,7 +30,8 @@ func (a *Control) BucketOf(r *request.Request, on *request.Resource) (client.Buc
 	return *on.Bucket, nil
 }
 
-// Lookup returns the addressed version of an object.
+// Lookup returns the addressed version of an object. The result is kept in on, so that the decision and the handler see
+// the same version.
 func (a *Control) Lookup(r *request.Request, on *request.Resource) (client.Object, error) {
 	if on.Found == nil {
 		o, err := a.store.GetObject(r.Context(), r.KeyRef(), r.ExpectedOwner(on))
@@ -39,6 +40,7 @@ func (a *Control) Lookup(r *request.Request, on *request.Resource) (client.Objec
 	o := on.Found.Object
 	err := on.Found.Err
 	r.NoteCORS(o.Bucket)
+	// For a delete marker, om returns both an error and the marker, which the response has to describe.
 	if err != nil && o.DeleteMarker {
 		return o, request.MarkerError(r, &o)
 	}
@@ -97,6 +99,7 @@ func (a *Control) ChangeError(r *request.Request, on *request.Resource, err erro
 		return s3err.ConditionalRequestConflict.Wrap(err)
 	}
 	if errors.Is(err, ozerr.KeyNotFound) {
+		// Lookup tells a delete marker from a missing key, and returns the right error for each.
 		if _, lookupErr := a.Lookup(r, on); lookupErr != nil {
 			return lookupErr
 		}

@@ -10,20 +10,23 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/sigv4"
 )
 
-// onMinIO returns the condition keys that have other values on MinIO. It takes most of them from the headers and the
+// onMinIO returns the value that a condition key would have on MinIO. MinIO takes most values from the headers and the
 // URL alone, and knows neither the fields of a form, nor the body, nor the upload of a part.
 func (k *ConditionKeys) onMinIO(name string) []string {
 	r := k.R
 	switch {
 	case name == "s3:prefix", name == "s3:delimiter":
-		if r.Target.Level == request.Service && k.ref.Bucket != "" { // see bucketInList
+		// ListBuckets shows a bucket if the caller may list its top level: the prefix "" with the delimiter "/".
+		if r.Target.Level == request.Service && k.ref.Bucket != "" {
 			if name == "s3:delimiter" {
 				return []string{"/"}
 			}
 			return []string{""}
 		}
+		// Unlike on AWS, the key exists exactly if the URL has the parameter. Join turns no value into "".
 		return valueIf(strings.Join(k.ofS3(name), ""), r.Query.Has(withoutService(name)))
 	case name == "s3:signatureage":
+		// MinIO knows the age only for presigned URLs.
 		return valueIf(strings.Join(k.signature(name), ""), r.Auth.Kind == sigv4.QueryV4)
 	case name == "s3:versionid":
 		id := r.Query.Get("versionId")
@@ -36,8 +39,10 @@ func (k *ConditionKeys) onMinIO(name string) []string {
 	case name == "aws:groups": // only identity providers tell MinIO the groups
 		return k.global("jwt:groups")
 	case r.Op == "PostObject":
+		// The remaining keys would come from fields of the form.
 		return nil
 	case strings.HasPrefix(name, "s3:object-lock-") && r.Op == "PutObjectRetention":
+		// Only in this operation does MinIO read the lock from the body, and compute the remaining days.
 		return k.newLock(name)
 	case name == "s3:object-lock-remaining-retention-days":
 		return nil
@@ -58,11 +63,12 @@ func (k *ConditionKeys) tagsOnMinIO() map[string]string {
 	return tags
 }
 
-// tagsInUse returns the tags that the request names and writes, or those of the object if MinIO reads them before it
-// decides. Operations that MinIO lacks count as GetObject.
+// tagsInUse returns the tags that MinIO's conditions see in this operation: those in the request for a write, none
+// where MinIO decides without reading the object, and otherwise those of the existing object.
 func (k *ConditionKeys) tagsInUse() map[string]string {
 	switch k.R.Op {
-	case "CopyObject": // not those of the source
+	case "CopyObject":
+		// Fresh keys see only the headers, and not the tags that the copy inherits from its source.
 		return (&ConditionKeys{R: k.R}).newTags()
 	case "PutObject", "PostObject", "CreateMultipartUpload", "PutObjectTagging":
 		return k.newTags()
@@ -89,8 +95,8 @@ func (k *ConditionKeys) realTags(name string) map[string]string {
 // ofTagsOnMinIO returns the values of a key about tags. MinIO compares the names of tags with their case, after it has
 // cleaned them like paths.
 func ofTagsOnMinIO(tags map[string]string, name string) (values []string) {
-	kind, tag, ofOne := strings.Cut(name, "/")
-	if !ofOne { // s3:RequestObjectTagKeys
+	kind, tag, namesOneTag := strings.Cut(name, "/")
+	if !namesOneTag { // s3:RequestObjectTagKeys
 		return slices.Sorted(maps.Keys(tags))
 	}
 	prefix := "RequestObjectTag/"
@@ -98,6 +104,7 @@ func ofTagsOnMinIO(tags map[string]string, name string) (values []string) {
 		prefix = "ExistingObjectTag/"
 	}
 	for k, v := range tags {
+		// MinIO cleans the name together with its prefix, and keeps a final slash: the tag "a//b/" counts as "a/b/".
 		cleaned := path.Clean(prefix + k)
 		if strings.HasSuffix(k, "/") {
 			cleaned += "/"

@@ -56,6 +56,7 @@ func (a *Control) displayName(r *request.Request, id string, names map[string]st
 	if name, ok := names[id]; ok {
 		return name, nil
 	}
+	// Users of IAM have ids that only the directory knows. om knows those of all other users.
 	if a.Secure {
 		name, err := a.IAM.Directory().Grantee(r.Context(), id)
 		names[id] = name
@@ -97,16 +98,16 @@ func (a *Control) grantee(r *request.Request, kind, who string) (authz.Grant, er
 	return authz.Grant{}, s3err.Argument(kind, who, "Argument format not recognized")
 }
 
-// canonicalID returns the canonical id of a grantee, who may be given by user name. In open mode
-// there are no users, so any id is accepted unchanged. The account has an id, but is not a user. The id of a user
-// of IAM comes first, because others can choose a name that has the same one.
+// canonicalID checks a grantee of an ACL, given by canonical id or by user name, and returns the canonical id to store.
 func (a *Control) canonicalID(r *request.Request, id string) (string, error) {
 	if id == "" || len(id) > 256 {
 		return "", s3err.Argument("CanonicalUser/ID", id, "Invalid id")
 	}
+	// There is no user to look up in open mode, nor for the id of the account.
 	if !a.Secure || id == identity.CanonicalID(identity.Account) {
 		return id, nil
 	}
+	// Users of IAM come first, because somebody else could choose a user name that yields the same canonical id.
 	if name, err := a.IAM.Directory().Grantee(r.Context(), id); name != "" || err != nil {
 		return id, err
 	}

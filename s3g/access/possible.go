@@ -24,6 +24,7 @@ func (a *Control) Possible(r *request.Request, b authz.Bucket, prefix string, ac
 			Caller: client.Caller(r.Context()), Principal: r.Principal(), Action: action,
 			ConditionKeys: &ConditionKeys{R: r}, Budget: r.Budget,
 		}
+		// Each kind of action has its own resource. AnyKey stands for "some user" or "some new bucket".
 		switch service, _, _ := strings.Cut(action, ":"); {
 		case service == "admin":
 			q.ARN = "arn:aws:s3:::" + b.Name

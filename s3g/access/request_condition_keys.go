@@ -33,6 +33,8 @@ type ConditionKeys struct {
 
 // Values implements authz.ConditionKeys.
 func (k *ConditionKeys) Values(name string) []string {
+	// Policies in MinIO's language ask with one of two prefixes: for the value that MinIO would see, or for the tags
+	// that the object really has.
 	if key, ok := strings.CutPrefix(name, authz.MinIOKey); ok {
 		return k.onMinIO(key)
 	}
@@ -46,6 +48,7 @@ func (k *ConditionKeys) Values(name string) []string {
 		return tagValues(k.object.Meta.Tags, tag)
 	}
 	if tag, ok := strings.CutPrefix(name, "s3:requestobjecttag/"); ok {
+		// An operation that ignores tags must not meet a condition merely by sending them.
 		if !slices.Contains(operationsWith(name), k.R.Operation()) {
 			return nil
 		}
@@ -138,7 +141,9 @@ func (k *ConditionKeys) ofS3(name string) []string {
 		return nil
 	}
 	switch name {
-	case "s3:prefix": // a listing without a prefix has the prefix ""
+	case "s3:prefix":
+		// A listing without a prefix has the value "". A virtual folder such as ".snapshot/monday/" is not part of the
+		// value.
 		return []string{strings.TrimPrefix(r.Query.Get("prefix"), r.Folder.Prefix)}
 	case "s3:delimiter", "s3:max-keys":
 		v := r.Query.Get(withoutService(name))
@@ -265,7 +270,8 @@ func (k *ConditionKeys) newLock(name string) []string {
 	return valueIf(strconv.Itoa(int(days)), err == nil)
 }
 
-// lockValues returns the values that headers with the same meaning would have.
+// lockValues expresses a change of a lock as the values of the three x-amz-object-lock-* headers. A change sets either
+// the retention or, if c.Retention is nil, the legal hold.
 func lockValues(c *client.LockChange) (mode, until, hold string) {
 	switch {
 	case c.Retention == nil && c.LegalHold:
@@ -285,6 +291,7 @@ func (k *ConditionKeys) newTags() map[string]string {
 	r := k.R
 	switch {
 	case k.gives != nil && k.gives.Tags != nil:
+		// The tags come from the request's document, or from the source of a copy.
 		return k.gives.Tags
 	case r.Op == "CopyObject" && r.Header.Get("X-Amz-Tagging-Directive") != "REPLACE":
 		return nil

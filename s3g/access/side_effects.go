@@ -29,12 +29,12 @@ func (a *Control) AllowProperties(r *request.Request, on *request.Resource, tags
 	if p.ACL != nil {
 		n := Need{Action: "s3:PutObjectAcl", shares: sharesObject(p.ACL, r.CallerName(), b.Owner)}
 		if !n.shares {
-			n.alias = "s3:PutObject"
+			n.minioAction = "s3:PutObject"
 		}
 		needs = append(needs, n)
 	}
 	if len(tags) > 0 {
-		needs = append(needs, Need{Action: "s3:PutObjectTagging", alias: "s3:PutObject"})
+		needs = append(needs, Need{Action: "s3:PutObjectTagging", minioAction: "s3:PutObject"})
 	}
 	if p.Retention != nil {
 		needs = append(needs, Need{Action: "s3:PutObjectRetention"})
@@ -61,8 +61,9 @@ func (a *Control) AllowKeptACL(r *request.Request, on *request.Resource, o *clie
 
 // AllowETags decides whether a write may depend on the ETag of the existing object. As on AWS, it needs the permission
 // to read the object: who may only write could otherwise find out whether the object has a certain content.
-func (a *Control) AllowETags(r *request.Request, on *request.Resource, ref client.KeyRef, tags []string) error {
-	if !a.Secure || !slices.ContainsFunc(tags, func(tag string) bool { return tag != "*" }) {
+func (a *Control) AllowETags(r *request.Request, on *request.Resource, ref client.KeyRef, etags []string) error {
+	// "*" only asks whether the object exists, and reveals nothing about its content.
+	if !a.Secure || !slices.ContainsFunc(etags, func(etag string) bool { return etag != "*" }) {
 		return nil
 	}
 	o, err := a.store.GetObject(r.Context(), ref, r.ExpectedOwner(on))
@@ -90,6 +91,7 @@ func (a *Control) AllowNewBucket(r *request.Request, o *client.CreateBucketOptio
 		{toSet(bucketsetting.ObjectLock), o.ObjectLock},
 		{toSet(bucketsetting.Versioning), o.ObjectLock}, // object lock turns versioning on
 		{toSet(bucketsetting.Ownership), o.Ownership != ""},
+		// The only document that a new bucket can have holds its tags.
 		{"s3:TagResource", len(o.Documents) > 0},
 	} {
 		if !property.set {
@@ -100,7 +102,7 @@ func (a *Control) AllowNewBucket(r *request.Request, o *client.CreateBucketOptio
 			Bucket:        authz.Bucket{Name: o.Bucket, Owner: o.Owner},
 			ConditionKeys: &ConditionKeys{R: r, gives: &request.Gives{Location: o.Location}},
 		}
-		if err := a.decided(r, q, q.Decide()); err != nil {
+		if err := a.enforce(r, q, q.Decide()); err != nil {
 			return err
 		}
 	}

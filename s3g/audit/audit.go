@@ -103,11 +103,13 @@ func (s *Sink) Run(ctx context.Context) {
 	}
 }
 
-// deliver posts a record together with those that wait. After the end of ctx it makes no further attempt.
+// deliver posts the record in batch, together with those that wait in the queue. Records that cannot be delivered go to
+// the ordinary log.
 func (s *Sink) deliver(ctx context.Context, batch []byte) {
 	for len(s.queue) > 0 && len(batch) < maxBatch {
 		batch = append(batch, <-s.queue...)
 	}
+	// A shutdown lets the first attempt finish, and ends only the retries.
 	err := s.post(context.WithoutCancel(ctx), batch)
 	for n := 1; err != nil && n < attempts; n++ {
 		if ctx.Err() != nil {

@@ -68,7 +68,8 @@ func (d *Documents[T]) Of(ctx context.Context, b client.Bucket) (value T, ok boo
 	if !ok {
 		return value, false, nil
 	}
-	// Only the same index counts: after a recovery of om, newer documents have lower ones.
+	// The index identifies the version of the document. A cached document with a higher index is not good enough,
+	// because after a recovery of om, newer documents have lower ones.
 	if have, ok := d.parsed.Get(b.ID); ok && have.index == index {
 		return have.value, true, nil
 	}
@@ -138,8 +139,8 @@ func (u *Users[V]) Get(ctx context.Context, name string) (V, error) {
 	}
 }
 
-// Outdated removes the value for name from the cache if it was looked up more than missingTTL ago,
-// and reports whether it did.
+// Outdated is called when the cached value for name seems wrong, as after a failed signature. It removes the value,
+// unless that was looked up within the last missingTTL, and reports whether it did. If so, another Get asks om.
 func (u *Users[V]) Outdated(name string) bool {
 	k, ok := u.Known.Get(name)
 	if !ok || k.err != nil {

@@ -23,8 +23,8 @@ func DefaultEncryption(b client.Bucket) Spec {
 		isDefault: true}
 }
 
-// CheckDefault checks a configuration. It must have one rule, with an encryption that this
-// gateway supports, so that later PUT requests do not fail, or with the types that it blocks.
+// CheckDefault checks and converts the default encryption of a bucket. The document must have one rule, which sets an
+// encryption, blocks SSE-C, or both. The gateway must support that encryption, so that later PUT requests do not fail.
 func (k *Service) CheckDefault(ctx context.Context,
 	doc *s3xml.ServerSideEncryptionConfiguration) (e client.DefaultEncryption, err error) {
 	if len(doc.Rules) != 1 {
@@ -53,13 +53,13 @@ func (k *Service) CheckDefault(ctx context.Context,
 			return e, s3err.Argument("ApplyServerSideEncryptionByDefault", "",
 				"a KMSMasterKeyID is not applicable if the default sse algorithm is not aws:kms or aws:kms:dsse")
 		}
-		return e, k.canManage()
+		return e, k.checkSupportsSSES3()
 	case request.AlgorithmKMS:
 		if k.cfg.KMS != nil { // try the key now, as MinIO does; a later failure is reported to the operator
 			_, err = k.cfg.KMS.Wrap(ctx, e.KeyID, "", sse.NewDataKey())
 			return e, kmsError(err)
 		}
-		return e, k.canKMS()
+		return e, k.checkSupportsKMS()
 	case request.AlgorithmDSSE:
 		return e, noDualLayer()
 	}

@@ -87,6 +87,8 @@ func hasHeaderWith(h http.Header, prefix string) bool {
 // ReaderKey returns the customer key that r needs to read o, nil if it needs none. prefix is the
 // prefix of the headers with the key.
 func (k *Service) ReaderKey(r *request.Request, prefix string, o *client.Object) (*CustomerKey, error) {
+	// A read must not ask for an encryption. In a copy, whose source has another prefix, that header is meant for the
+	// target.
 	if prefix == request.CustomerPrefix && r.Header.Get(request.SSEHeader) != "" {
 		return nil, encryptionArgument(request.Text(r.Header.Get(request.SSEHeader)),
 			"x-amz-server-side-encryption header is not supported for this operation.")

@@ -103,36 +103,39 @@ func (k *Service) NewEncrypter(ctx context.Context, spec Spec) (*Encrypter, erro
 }
 
 // Wrap returns the wrapped data key, with the other properties to store with the object.
-func (k *Service) Wrap(ctx context.Context, key sse.DataKey, w Spec) (e client.Encryption, err error) {
+func (k *Service) Wrap(ctx context.Context, key sse.DataKey, spec Spec) (e client.Encryption, err error) {
 	switch {
-	case w.Customer != nil:
-		e = client.Encryption{Kind: sse.KindCustomer, Algorithm: request.AlgorithmAES, CustomerKeyMD5: w.Customer.md5}
-		e.WrappedKey = sse.Wrap(w.Customer.key, e.Kind, "", key)
-	case w.Algorithm == request.AlgorithmAES:
-		if err := k.canManage(); err != nil {
+	case spec.Customer != nil:
+		e = client.Encryption{
+			Kind: sse.KindCustomer, Algorithm: request.AlgorithmAES, CustomerKeyMD5: spec.Customer.md5,
+		}
+		e.WrappedKey = sse.Wrap(spec.Customer.key, e.Kind, "", key)
+	case spec.Algorithm == request.AlgorithmAES:
+		if err := k.checkSupportsSSES3(); err != nil {
 			return e, err
 		}
 		e = client.Encryption{Kind: sse.KindS3, Algorithm: request.AlgorithmAES}
 		e.WrappedKey, e.KeyID = k.cfg.ClusterKeys.Wrap(key)
 		e.KeyChecksum = k.cfg.ClusterKeys.Checksum(e.KeyID)
 	default:
-		if err := k.canKMS(); err != nil {
+		// aws:kms uses Vault if there is one, and otherwise the cluster keys.
+		if err := k.checkSupportsKMS(); err != nil {
 			return e, err
 		}
 		e = client.Encryption{
-			Kind: sse.KindKMS, Algorithm: request.AlgorithmKMS, Context: w.context, BucketKey: w.bucketKey,
+			Kind: sse.KindKMS, Algorithm: request.AlgorithmKMS, Context: spec.context, BucketKey: spec.bucketKey,
 		}
 		if k.cfg.KMS != nil {
 			var wrapped sse.VaultWrapped
-			wrapped, err = k.cfg.KMS.Wrap(ctx, w.KeyID, w.context, key)
+			wrapped, err = k.cfg.KMS.Wrap(ctx, spec.KeyID, spec.context, key)
 			e.WrappedKey = wrapped.Ciphertext
 			e.KeyID = wrapped.KeyID
 			e.KeyChecksum = wrapped.KeyChecksum
 			if err != nil && ctx.Err() == nil {
-				k.noteFailedWrap(w, e.KeyID, err)
+				k.noteFailedWrap(spec, e.KeyID, err)
 			}
 		} else {
-			e.WrappedKey, e.KeyID, err = k.cfg.ClusterKeys.WrapKMS(w.KeyID, w.context, key)
+			e.WrappedKey, e.KeyID, err = k.cfg.ClusterKeys.WrapKMS(spec.KeyID, spec.context, key)
 			e.KeyChecksum = k.cfg.ClusterKeys.Checksum(e.KeyID)
 		}
 	}
@@ -161,7 +164,9 @@ func kmsError(err error) error {
 
 // PartEncrypter returns the encryption of a part of up.
 func (k *Service) PartEncrypter(r *request.Request, up *client.Upload) (*Encrypter, error) {
-	if up.Encryption == nil && up.Bucket.Encryption != nil { // om refuses only after the plain text is on the disks
+	// The bucket got a default encryption after the upload began. om would refuse the part too, but only after its
+	// plain text is on the disks.
+	if up.Encryption == nil && up.Bucket.Encryption != nil {
 		return nil, ozerr.New(ozerr.InvalidRequest, "bucket %q now encrypts by default: begin a new upload",
 			up.Bucket.Name)
 	}
@@ -236,6 +241,7 @@ func (k *Service) DataKey(ctx context.Context, e *client.Encryption, customer *C
 	return key, err
 }
 
+// unwrap decrypts the data key of an object with the customer's key, a cluster key or Vault, as e says.
 func (k *Service) unwrap(ctx context.Context, e *client.Encryption, customer *CustomerKey) (sse.DataKey, error) {
 	switch {
 	case e.Kind == sse.KindCustomer && customer != nil:
@@ -302,8 +308,8 @@ func SetManagedEncryptionHeaders(h http.Header, e *client.Encryption) {
 	}
 }
 
-// canManage returns an error if the gateway does not support SSE-S3.
-func (k *Service) canManage() error {
+// checkSupportsSSES3 returns an error if the gateway does not support SSE-S3.
+func (k *Service) checkSupportsSSES3() error {
 	if k.cfg.ClusterKeys == nil {
 		return s3err.NotImplemented.With(
 			"This store has no key for server-side encryption with managed keys (ozone.s3g.sse.key.file).")
@@ -311,8 +317,8 @@ func (k *Service) canManage() error {
 	return nil
 }
 
-// canKMS returns an error if the gateway does not support SSE-KMS.
-func (k *Service) canKMS() error {
+// checkSupportsKMS returns an error if the gateway does not support SSE-KMS.
+func (k *Service) checkSupportsKMS() error {
 	servedByClusterKeys := false
 	if keys := k.cfg.ClusterKeys; keys != nil {
 		servedByClusterKeys = k.cfg.StaticKMS || keys.ServesKMS()

@@ -29,7 +29,8 @@ func (k *Service) WriterEncryption(r *request.Request, on *request.Resource) (Sp
 	if err != nil || !spec.Empty() {
 		return spec, err
 	}
-	// The cache saves a call of om. If the bucket has been looked up anyway, that is more current.
+	// k.Plain caches the buckets without a default encryption, which saves a call of om. If this request has looked up
+	// the bucket anyway (on.Bucket), that answer is more current.
 	until, cached := k.Plain.Get(r.Bucket)
 	knownPlain := cached && r.Start.Before(until)
 	if knownPlain && on.Bucket == nil {
@@ -52,31 +53,33 @@ func HasEncryptionHeaders(h http.Header) bool {
 
 // ReadSpec reads the x-amz-server-side-encryption headers.
 func (k *Service) ReadSpec(r *request.Request) (Spec, error) {
-	w := Spec{Algorithm: r.Header.Get(request.SSEHeader)}
+	spec := Spec{Algorithm: r.Header.Get(request.SSEHeader)}
 	var err error
-	if w.Customer, err = k.customerKey(r, request.CustomerPrefix); err != nil {
-		return w, err
+	if spec.Customer, err = k.customerKey(r, request.CustomerPrefix); err != nil {
+		return spec, err
 	}
-	supported := w.Algorithm == request.AlgorithmAES || w.Algorithm == request.AlgorithmKMS
+	supported := spec.Algorithm == request.AlgorithmAES || spec.Algorithm == request.AlgorithmKMS
 	hasKMSHeaders := r.Header.Get(request.SSEKeyIDHeader) != "" || r.Header.Get(request.SSEContext) != ""
 	switch {
-	case w.Customer != nil && w.Algorithm != "":
-		return w, encryptionArgument(w.Algorithm,
+	case spec.Customer != nil && spec.Algorithm != "":
+		return spec, encryptionArgument(spec.Algorithm,
 			"Server Side Encryption with Customer provided key is incompatible with the encryption method specified")
-	case w.Algorithm == request.AlgorithmDSSE:
-		return w, noDualLayer()
-	case w.Algorithm != "" && !supported:
-		return w, encryptionArgument(request.Text(w.Algorithm), "The encryption method specified is not supported")
-	case w.Algorithm != request.AlgorithmKMS && hasKMSHeaders:
-		return w, encryptionArgument(w.Algorithm, "Server Side Encryption with AWS KMS managed key requires HTTP "+
-			"header x-amz-server-side-encryption : aws:kms")
-	case w.Algorithm != request.AlgorithmKMS:
-		return w, nil
+	case spec.Algorithm == request.AlgorithmDSSE:
+		return spec, noDualLayer()
+	case spec.Algorithm != "" && !supported:
+		return spec, encryptionArgument(request.Text(spec.Algorithm),
+			"The encryption method specified is not supported")
+	case spec.Algorithm != request.AlgorithmKMS && hasKMSHeaders:
+		return spec, encryptionArgument(spec.Algorithm,
+			"Server Side Encryption with AWS KMS managed key requires HTTP "+
+				"header x-amz-server-side-encryption : aws:kms")
+	case spec.Algorithm != request.AlgorithmKMS:
+		return spec, nil
 	}
-	w.KeyID = r.Header.Get(request.SSEKeyIDHeader)
-	w.bucketKey = strings.EqualFold(r.Header.Get(request.SSEBucketKey), "true")
-	w.context, err = kmsContext(r.Header)
-	return w, err
+	spec.KeyID = r.Header.Get(request.SSEKeyIDHeader)
+	spec.bucketKey = strings.EqualFold(r.Header.Get(request.SSEBucketKey), "true")
+	spec.context, err = kmsContext(r.Header)
+	return spec, err
 }
 
 // kmsContext returns the encryption context: base64 of a JSON object.

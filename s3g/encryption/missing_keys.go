@@ -153,7 +153,8 @@ func (k *Service) watchVault(ctx context.Context) {
 	}
 }
 
-// defaultKeys returns the gateway's default key in Vault, and those of the buckets as far as om lists them.
+// defaultKeys returns the KMS keys that writes use by default: the gateway's own, which has an empty id, and those of
+// the buckets. If om fails, it returns the keys found so far.
 func (k *Service) defaultKeys(ctx context.Context) []Spec {
 	specs := []Spec{{Algorithm: request.AlgorithmKMS}}
 	seen := map[string]bool{}
@@ -178,6 +179,7 @@ func (k *Service) forgetUnneededKeys(ctx context.Context) {
 	for pause := lookEvery; ticks.Sleep(ctx, pause); {
 		began := time.Now()
 		for id, key := range k.failed.all() {
+			// No object depends on the key of a failed write. Such entries expire by themselves.
 			if isFailedWrite(key) {
 				continue
 			}
@@ -185,7 +187,8 @@ func (k *Service) forgetUnneededKeys(ctx context.Context) {
 				k.failed.remove(id)
 			}
 		}
-		// Resting in proportion keeps the searches a small part of om's work, however large the store is.
+		// The pause is a multiple of the time that the searches took, so they stay a small part of om's work in a store
+		// of any size.
 		pause = min(lookEvery+searchRest*time.Since(began), time.Hour)
 	}
 }
@@ -193,9 +196,11 @@ func (k *Service) forgetUnneededKeys(ctx context.Context) {
 // FileLacksKeys reports whether a restart would lose a key, because ClusterKeysFile is unreadable or has changed.
 func (k *Service) FileLacksKeys() bool { return k.fileLacksKeys.Load() }
 
-// watchKeyFile keeps FileLacksKeys current until ctx ends. It then abandons a read that hangs.
+// watchKeyFile checks regularly, until ctx ends, whether the key file still has all keys in use. FileLacksKeys returns
+// the result.
 func (k *Service) watchKeyFile(ctx context.Context) {
 	for k.cfg.ClusterKeysFile != "" && ticks.Sleep(ctx, lookEvery) {
+		// The read has its own goroutine, so that a hanging disk cannot delay the shutdown.
 		lacks := make(chan bool, 1)
 		go func() {
 			stored, err := sse.ReadKeyring(k.cfg.ClusterKeysFile)

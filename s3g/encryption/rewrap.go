@@ -11,8 +11,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 )
 
-// Rewrapper returns the function for one step of a rewrap. With SSE-S3, a data key gets the first cluster key. With
-// aws:kms, clients see the id of the key, so the data key gets the newest key that has the same id.
+// Rewrapper returns a function that wraps a data key again with the newest master key. With SSE-S3, that is the first
+// cluster key. With aws:kms, clients see the id of the master key, so it is the newest key with the same id. The
+// function caches what it learns from Vault, and is for one step of a rewrap.
 func (m MasterKeys) Rewrapper() client.Rewrapper {
 	var newestInVault sync.Map // checksums by the names of keys
 	return func(ctx context.Context, old client.DataKey) (client.DataKey, error) {
@@ -61,7 +62,8 @@ func (m MasterKeys) rewrapWithClusterKey(old client.DataKey) (client.DataKey, er
 	return key, nil
 }
 
-// rewrapInVault has Vault decrypt the result again, because the result replaces the only copy of the data key.
+// rewrapInVault wraps a data key with the newest version of its key in Vault. It returns old if that version has
+// wrapped it already.
 func (m MasterKeys) rewrapInVault(ctx context.Context, old client.DataKey) (client.DataKey, error) {
 	plain, err := m.KMS.Unwrap(ctx, old.KeyID, old.Context, old.Wrapped)
 	if err != nil {
@@ -71,6 +73,7 @@ func (m MasterKeys) rewrapInVault(ctx context.Context, old client.DataKey) (clie
 	if err != nil || wrapped.KeyChecksum == old.KeyChecksum {
 		return old, err
 	}
+	// The result replaces the only copy of the data key, so Vault must show that it can decrypt it.
 	if again, err := m.KMS.Unwrap(ctx, old.KeyID, old.Context, wrapped.Ciphertext); err != nil || again != plain {
 		return old, cmp.Or(err, errors.New("a data key has come back changed from Vault"))
 	}

@@ -24,8 +24,8 @@ func (d AccessKeyDetails) expired(now time.Time) bool {
 	return !d.Expires.IsZero() && !now.Before(d.Expires)
 }
 
-// covers reports whether other has the limits of d: the same policy, and an expiry that is not later.
-func (d AccessKeyDetails) covers(other AccessKeyDetails) bool {
+// limitsKeptBy reports whether other has the limits of d: the same policy, and an expiry that is not later.
+func (d AccessKeyDetails) limitsKeptBy(other AccessKeyDetails) bool {
 	keepsPolicy := d.Policy == "" || d.Policy == other.Policy
 	keepsExpiry := d.Expires.IsZero() || other.expired(d.Expires)
 	return keepsPolicy && keepsExpiry
@@ -36,7 +36,8 @@ func beyondAccessKey() error {
 		"access keys of its user that expire no later and have the same policy.")
 }
 
-// checkOwnAccessKeys refuses a change that gives the caller's user an access key without the limits of the caller's.
+// checkOwnAccessKeys keeps the holder of an access key with an expiry or a policy from escaping these limits. It
+// refuses a change that creates or widens a key of the same user, unless that key has the same limits.
 func (c *Caller) checkOwnAccessKeys(tx *Tx) error {
 	for _, u := range tx.changed {
 		if u.ID != c.ID {
@@ -44,7 +45,7 @@ func (c *Caller) checkOwnAccessKeys(tx *Tx) error {
 		}
 		for _, k := range u.AccessKeys {
 			details := u.AccessKeyDetails[k.ID]
-			if !c.accessKey.covers(details) && tx.widens(k, details) {
+			if !c.accessKey.limitsKeptBy(details) && tx.widens(k, details) {
 				return beyondAccessKey()
 			}
 		}
@@ -64,6 +65,6 @@ func (s *State) widens(k client.AccessKey, details AccessKeyDetails) bool {
 		return true
 	}
 	reactivated := old.Inactive && !k.Inactive
-	lostLimit := !owner.AccessKeyDetails[k.ID].covers(details)
+	lostLimit := !owner.AccessKeyDetails[k.ID].limitsKeptBy(details)
 	return reactivated || lostLimit
 }

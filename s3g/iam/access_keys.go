@@ -31,6 +31,8 @@ func shownDetails(d AccessKeyDetails) fields {
 	return fields{{"Name", d.Name}, {"Description", d.Description}, {"Policy", d.Policy}, {"Expiration", d.Expires}}
 }
 
+// createAccessKey gives a user a new access key, and returns it with its secret. The console can add details: a name, a
+// policy and an expiry.
 func createAccessKey(c *call) (fields, error) {
 	// A key of root has all rights, so another caller needs the right to make a user an administrator.
 	if c.addsKeyToRootAsOther() {
@@ -44,6 +46,7 @@ func createAccessKey(c *call) (fields, error) {
 		return nil, err
 	}
 	key := NewAccessKey()
+	// The audit log shows the new key.
 	c.Name("AccessKeyId", key.ID)
 	var user string
 	err = c.change(User, func(tx *Tx, u *Identity) error {
@@ -132,7 +135,7 @@ func (s *Service) AddAccessKey(ctx context.Context, user string, k client.Access
 		if err != nil {
 			return err
 		}
-		u = u.edit()
+		u = u.editableCopy()
 		userHasKey := u.key(k.ID) != nil || k.ID == user // the name of a user is an access key too
 		if userHasKey || s.IsRoot(k.ID) {
 			return alreadyExists("Access key", k.ID)
@@ -210,14 +213,16 @@ func (c *call) nameKey(user *Identity) (client.AccessKey, bool, error) {
 	}, u.HasSecret || c.IsRoot(user.Name), nil
 }
 
+// listAccessKeys lists the access keys of u. The user's name can be an access key too, which u.AccessKeys does not
+// contain.
 func listAccessKeys(c *call, u *Identity) (fields, error) {
 	keys := list{}
-	own, ok, err := c.nameKey(u)
+	nameKey, hasNameKey, err := c.nameKey(u)
 	if err != nil {
 		return nil, err
 	}
-	if ok {
-		keys = append(keys, shownKey(u.Name, own))
+	if hasNameKey {
+		keys = append(keys, shownKey(u.Name, nameKey))
 	}
 	for _, k := range u.AccessKeys {
 		k.Inactive = k.Inactive || u.Disabled
@@ -261,12 +266,12 @@ func (i *Identity) CheckActivation(k *client.AccessKey) error {
 }
 
 func deleteAccessKey(c *call, u *Identity) (fields, error) {
-	own, ok, err := c.nameKey(u)
+	nameKey, hasNameKey, err := c.nameKey(u)
 	if err != nil {
 		return nil, err
 	}
 	// The key that is the user's own name is not in the document: om keeps its secret in the row of the user.
-	if ok && c.Form.Get("AccessKeyId") == own.ID {
+	if hasNameKey && c.Form.Get("AccessKeyId") == nameKey.ID {
 		return nil, c.dir.changeUserRow(c.ctx, func() error { return c.dir.store.RevokeSecret(c.ctx, u.Name) })
 	}
 	return nil, c.changeKey(func(u *Identity, n int) error {

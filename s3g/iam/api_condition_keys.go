@@ -13,7 +13,9 @@ type parameters struct {
 	arn    string // of the resource
 }
 
-// Values implements authz.ConditionKeys.
+// Values implements authz.ConditionKeys. A key that comes from a parameter exists only for the actions that use the
+// parameter, so that a caller cannot meet a condition by adding one. Other keys come from the caller, or else from the
+// HTTP request.
 func (p parameters) Values(name string) []string {
 	switch name {
 	case "iam:policyarn":
@@ -108,7 +110,7 @@ func (p parameters) boundary() []string {
 	return nil
 }
 
-// tagKeys returns the keys of the tags that the request sets or removes, as they are stored: IAM ignores their case.
+// tagKeys returns the keys of the tags that the request sets or removes.
 func (p parameters) tagKeys() (keys []string) {
 	if strings.HasPrefix(p.action, "iam:Untag") {
 		keys = p.c.listParameter("TagKeys", "")
@@ -116,6 +118,8 @@ func (p parameters) tagKeys() (keys []string) {
 	for _, t := range p.tags() {
 		keys = append(keys, t.Key)
 	}
+	// IAM ignores the case of keys, so a request for "team" changes the stored tag "Team". Conditions therefore see the
+	// stored spelling.
 	for _, stored := range p.c.state.tagsOf(p.arn) {
 		lower := strings.ToLower(stored.Key)
 		if i := slices.IndexFunc(keys, func(key string) bool { return strings.ToLower(key) == lower }); i >= 0 {

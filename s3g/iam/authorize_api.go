@@ -10,12 +10,13 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 )
 
-// Authorize decides whether the caller may perform an action on a resource, for operations of other
-// APIs. If resource is "", the form determines it. authz.Question describes alias.
+// Authorize decides whether the caller may perform an action on a resource, for operations of other APIs. If resource
+// is "", r.Form determines it. alias is MinIO's name for the action, such as admin:CreateUser.
 func (s *Service) Authorize(ctx context.Context, r *Request, action, alias, resource string) (err error) {
 	c := &call{Request: r, Service: s, ctx: ctx, state: newState(), alias: alias}
-	if strings.HasPrefix(action, "iam:") { // the others, such as traces, also work while om does not respond
-		if c.state, err = s.dir.State(ctx, 0); err != nil {
+	// Only actions of IAM read its state, so that others, such as traces, also work while om does not respond.
+	if strings.HasPrefix(action, "iam:") {
+		if c.state, err = s.dir.State(ctx, anyVersion); err != nil {
 			return err
 		}
 	}
@@ -25,8 +26,8 @@ func (s *Service) Authorize(ctx context.Context, r *Request, action, alias, reso
 	return c.authorize(action, resource)
 }
 
-// Possible reports whether the caller may perhaps perform an action, depending on the resource. The parameters are
-// as in Authorize.
+// Possible reports whether the caller may perform an action on at least some resource. alias is MinIO's name for the
+// action. Temporary credentials of a user are never valid for IAM.
 func (s *Service) Possible(r *Request, action, alias string) bool {
 	if r.Open {
 		return true
@@ -48,9 +49,9 @@ func (c *call) authorize(action, resource string) error {
 	}
 	q := c.question(action, resource)
 	if c.Caller.ofUserSession() {
-		return c.decided(q, authz.Decision{Reason: "sessions of users cannot call IAM"})
+		return c.enforce(q, authz.Decision{Reason: "sessions of users cannot call IAM"})
 	}
-	return c.decided(q, q.Decide())
+	return c.enforce(q, q.Decide())
 }
 
 // question returns the question whether the caller may perform an action on the resource with that ARN.
@@ -82,12 +83,13 @@ func aboutCaller(action string) bool {
 	return false
 }
 
-// decided records a decision for the audit log, and returns an error if the action is denied.
-func (c *call) decided(q *authz.Question, d authz.Decision) error {
+// enforce records a decision for the audit log, and returns an error if the action is denied.
+func (c *call) enforce(q *authz.Question, d authz.Decision) error {
 	c.Action = q.Action
 	c.Resource = q.ARN
 	c.Decision = d
 	if d.Allowed {
+		// confirmSender repeats these decisions just before a change is stored.
 		c.granted = append(c.granted, q)
 		return nil
 	}
@@ -157,6 +159,7 @@ func (c *call) newPolicyARN() string {
 	if name == "" {
 		return arnPrefix + "*"
 	}
+	// If the policy exists, its real path counts, and not one that the caller supplies.
 	if p := c.state.policies[name]; p != nil {
 		return p.ARN()
 	}

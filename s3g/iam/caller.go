@@ -88,10 +88,12 @@ func (s *State) withKey(c client.Credential, accessKey string, now time.Time) *C
 	withoutDocument := u == nil && c.IAMVersion == 0 // a user of "ozone s3" whom IAM has never changed
 	switch {
 	case withoutDocument && accessKey == c.User:
+		// Such a user has no policies, and so gets the same kind of caller as in open mode.
 		return OpenCaller(c.User)
 	case u == nil, u.Disabled: // deleted, or disabled
 		return nil
 	case accessKey == c.User:
+		// The user's name is an access key too, which has neither an expiry nor a policy.
 		return s.caller(u)
 	}
 	k := u.key(accessKey)
@@ -99,7 +101,7 @@ func (s *State) withKey(c client.Credential, accessKey string, now time.Time) *C
 	switch {
 	case k == nil, k.Inactive, details.expired(now):
 		return nil
-	case details.covers(AccessKeyDetails{}): // no limits
+	case details.limitsKeptBy(AccessKeyDetails{}): // the key has neither an expiry nor a policy
 		return s.caller(u)
 	}
 	caller := *s.caller(u) // a copy, because the user's other keys share the original
@@ -122,7 +124,7 @@ func (c *Caller) limited(by authz.Limit) *Caller {
 
 // Caller returns the caller for a user or one of its access keys, or for the ARN of a user, group or role.
 func (d *Directory) Caller(ctx context.Context, name string) (*Caller, error) {
-	s, err := d.State(ctx, 0)
+	s, err := d.State(ctx, anyVersion)
 	if err != nil {
 		return nil, err
 	}
@@ -154,15 +156,17 @@ func (d *Directory) callerOf(ctx context.Context, s *State, arn string) (*Caller
 	if _, err := d.Find(ctx, s, User, name); err != nil {
 		return nil, err
 	}
+	// A user of "ozone s3" without a document has no policies, and so gets the same kind of caller as in open mode.
 	return OpenCaller(name), nil
 }
 
-// Values implements authz.ConditionKeys. A user has the same ones with and without a document, because users can get
-// one by creating an access key.
+// Values implements authz.ConditionKeys.
 func (c *Caller) Values(name string) []string {
 	if c.ConditionKeys != nil {
 		return c.ConditionKeys[name]
 	}
+	// A user of "ozone s3" whom IAM has never changed has no map of keys. The values must equal those after a change,
+	// because users can cause one themselves, by creating an access key.
 	switch name {
 	case "aws:username":
 		return []string{c.User}
@@ -230,10 +234,12 @@ func (s *State) caller(i *Identity) *Caller {
 		c.User = i.Name
 		c.ConditionKeys["aws:username"] = []string{i.Name}
 		c.ConditionKeys["aws:groups"] = i.Groups // of MinIO
-		// Policies may know a user as an owner if it was created with "ozone s3", which its id shows.
+		// Policies can also name a user of "ozone s3" as an account, as in arn:aws:iam::alice:root. Only such a user
+		// has an id that is derived from its name.
 		owner := i.Owner != "" || i.ID == derivedID("AIDA", i.Name, idLength)
 		p.Entities = append(authz.UserEntities(i.Path, i.Name, owner), i.entity())
 	} else {
+		// A role acts only through its sessions, for which the role is the parent.
 		p.Parents = []authz.Entity{entityOf(i.ARN()), i.entity()}
 	}
 	s.callers.Store(name, c)
@@ -248,6 +254,7 @@ func (s *State) policiesOf(i *Identity) []authz.Attached {
 	}
 	for _, name := range i.Groups {
 		if g := s.Identity(Group, name); g != nil && g.Disabled {
+			// As on MinIO, the users of a disabled group lose all their rights, and not only those of the group.
 			denyAll := parsed(`{"Statement":{"Effect":"Deny","Action":"*","Resource":"*"}}`, authz.ParseIdentity)
 			all = append(all, authz.Attached{Name: "disabled group " + name, Policy: denyAll})
 		} else if g != nil {
@@ -271,6 +278,7 @@ func (s *State) session(base *Caller, t *token) *Caller {
 	if t.Limited {
 		base = base.limited(s.limitOf(t))
 	}
+	// Other requests share base, so the session gets copies of the caller, its principal and its condition keys.
 	c := *base
 	p := *base.principal()
 	c.Principal = &p
@@ -291,6 +299,7 @@ func (s *State) session(base *Caller, t *token) *Caller {
 		c.ARN = stsPrefix + "assumed-role/" + t.Name + "/" + t.Session
 		c.User = ""
 		c.ConditionKeys["aws:principaltype"] = []string{"AssumedRole"}
+		// A role has no access key, so the token carries the expiry of the key that began the session.
 		c.accessKey.Expires = t.KeyExpires
 		if t.Provider != "" {
 			c.ConditionKeys["aws:federatedprovider"] = []string{t.Provider}
@@ -306,16 +315,18 @@ func (s *State) session(base *Caller, t *token) *Caller {
 		return &c
 	}
 	c.ConditionKeys["aws:userid"] = []string{c.ID}
-	// The session is a principal of its own, and policies that name its user or role name only its parent.
+	// The session is a principal of its own. Its user or role becomes a parent: a policy that names a parent applies to
+	// the session too, but does not override the session's limits.
 	p.Parents = append(slices.Clone(p.Parents), p.Entities...)
 	p.Entities = []authz.Entity{entityOf(c.ARN), {Kind: authz.ID, Name: c.ID}}
 	p.Name = c.ARN
 	return &c
 }
 
-// limitOf returns the limit of a session with policies. AssumeRole without a role follows the rules of MinIO,
-// which has no bucket policies for users.
+// limitOf returns the limit that the policies of a session put on it.
 func (s *State) limitOf(t *token) authz.Limit {
+	// On AWS, a bucket policy that names the caller overrides the session's policies. MinIO has no bucket policies for
+	// users, so for its kinds of sessions the limit is strict: it always applies.
 	l := authz.Limit{Name: "policy of the session", Strict: t.followsMinIO()}
 	if t.parsed != nil {
 		l.Policies = append(l.Policies, authz.Attached{Name: "of the session", Policy: t.parsed})

@@ -31,9 +31,9 @@ func callerIn(ctx context.Context) *Caller {
 	return new(Caller)
 }
 
-// confirmSender authenticates the request of WithRequest again, with the secret that om has now, and repeats its
-// decisions. The Directory must just have read the newest state. Only the first change of a request is confirmed,
-// because that change may replace the sender's own secret or rights.
+// confirmSender checks, just before a change of IAM is stored, that the request in ctx still has valid credentials and
+// the rights for it. The Directory must just have read the newest state. Only the first change of a request is
+// confirmed, because that change may replace the sender's own secret or rights.
 func confirmSender(ctx context.Context) error {
 	c, _ := ctx.Value(requestKey{}).(*call)
 	isSigned := c != nil && c.Secret != ""
@@ -42,6 +42,7 @@ func confirmSender(ctx context.Context) error {
 	}
 	// The zero time skips the expiry of a session, which has to be valid only at the start of a request.
 	caller, secret, err := c.authenticate(ctx, c.storedCredential, c.AccessKey, c.Token, time.Time{})
+	// A failure of om says nothing about the credentials. Any other error means that they are no longer valid.
 	var unavailable *ozerr.Error
 	if errors.As(err, &unavailable) && !errors.Is(err, ozerr.UserNotFound) {
 		return err
@@ -55,7 +56,7 @@ func confirmSender(ctx context.Context) error {
 		q.Principal = caller.Principal
 		q.Budget = new(authz.Budget)
 		if d := q.Decide(); !d.Allowed {
-			return c.decided(q, d)
+			return c.enforce(q, d)
 		}
 	}
 	return nil
@@ -79,12 +80,14 @@ func (s *Service) storedCredential(ctx context.Context, accessKey string) (clien
 
 // changeUserRow makes a change that om stores outside the documents, such as that of a user's secret.
 func (d *Directory) changeUserRow(ctx context.Context, change func() error) error {
+	// confirmSender needs the newest state to check that the request still has its rights.
 	if _, err := d.newest(ctx); err != nil {
 		return err
 	}
 	if err := confirmSender(ctx); err != nil {
 		return err
 	}
+	// Even after an error, om may have stored the change, so the cached credentials are always dropped.
 	defer d.changed()
 	defer noteChange(ctx)
 	return change()

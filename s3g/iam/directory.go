@@ -58,15 +58,19 @@ func NewDirectory(store Store, now func() time.Time) *Directory {
 	return d
 }
 
+// anyVersion is the argument of Directory.State for a caller that needs no particular change.
+const anyVersion = 0
+
 // State returns a state that is at most a few seconds old, and not older than the version atLeast.
 func (d *Directory) State(ctx context.Context, atLeast uint64) (*State, error) {
 	s := d.state.Load()
-	failure := d.failure.Load()
+	failureOnArrival := d.failure.Load()
 	arrived := d.now()
 	age := arrived.Sub(s.read)
 	if age < refreshAfter && s.version >= atLeast {
 		return s, nil
 	}
+	// A refresh is due. Up to maxAge the old state may still be used, so the request need not wait for the lock.
 	usable := age < maxAge && s.version >= atLeast
 	if !usable {
 		d.refreshing.Lock()
@@ -85,7 +89,7 @@ func (d *Directory) State(ctx context.Context, atLeast uint64) (*State, error) {
 		return s, nil
 	}
 	// A refresh has failed while this request waited. Sharing that error saves each waiter a timeout of its own.
-	if last := d.failure.Load(); last != failure {
+	if last := d.failure.Load(); last != failureOnArrival {
 		return s, *last
 	}
 	fresh, err := d.refresh(context.WithoutCancel(ctx)) // waits for a slow om, but not for a silent one
@@ -140,9 +144,9 @@ func (d *Directory) newest(ctx context.Context) (*State, error) {
 	return d.refresh(context.WithoutCancel(ctx))
 }
 
-// Update calls change with the newest state and stores what it has put and deleted. If another
-// change was faster, it calls change again. An error of change stores nothing. Callers take turns: one who
-// changes something all the time does not keep others from it.
+// Update calls change with the newest state, and stores what change has put and deleted. If another gateway has changed
+// IAM meanwhile, it calls change again. If change fails, nothing is stored. Callers wait in a fair queue, so that a
+// busy one cannot starve the others.
 func (d *Directory) Update(ctx context.Context, change func(tx *Tx) error) error {
 	done, err := d.updating.Wait(ctx, callerIn(ctx).Holder())
 	if err != nil {
@@ -158,9 +162,11 @@ func (d *Directory) Update(ctx context.Context, change func(tx *Tx) error) error
 		if err := change(tx); err != nil || len(tx.documents) == 0 {
 			return err
 		}
+		// The request may have lost its rights while it waited.
 		if err := confirmSender(ctx); err != nil {
 			return err
 		}
+		// An access key with an expiry or a policy must not give its user a key without these limits.
 		if err := callerIn(ctx).checkOwnAccessKeys(tx); err != nil {
 			return err
 		}
@@ -171,10 +177,12 @@ func (d *Directory) Update(ctx context.Context, change func(tx *Tx) error) error
 		if errors.Is(err, ozerr.PreconditionFailed) {
 			continue
 		}
-		// Even after an error, such as a timeout, om may have stored the change.
+		// Even after an error, such as a timeout, om may have stored the change. So the request counts as having
+		// changed IAM, and the cached credentials are dropped.
 		noteChange(ctx)
 		d.changed()
 		if err == nil {
+			// Reading the change back makes it apply at once at this gateway.
 			_, err = d.newest(ctx)
 		}
 		return err
@@ -192,15 +200,18 @@ type Tx struct {
 
 // PutIdentity stores a user, group or role. i must be new or a copy.
 func (tx *Tx) PutIdentity(i *Identity) {
+	// Drop the details of deleted keys. Empty details go too, because they could push a full document over its limit.
 	maps.DeleteFunc(i.AccessKeyDetails, func(id string, details AccessKeyDetails) bool {
-		isEmpty := details == AccessKeyDetails{} // the entry would take bytes that a full document does not have
+		isEmpty := details == AccessKeyDetails{}
 		return isEmpty || i.key(id) == nil
 	})
 	// The user's own name is an access key too, although AccessKeys does not list it.
 	maps.DeleteFunc(i.LastUsed, func(id string, _ time.Time) bool { return id != i.Name && i.key(id) == nil })
+	// The time of a reactivation keeps the key's earlier sessions from becoming valid again.
 	if old := tx.Identity(i.Kind, i.Name); old != nil && i.Kind == User {
 		i.Reactivated = i.reactivatedAfter(old, tx.Now)
 	}
+	// These two steps matter only for the user that holds root's additional access keys.
 	tx.root.stamp(i)
 	i.pruneEndedKeys()
 	tx.put(string(i.Kind)+"/"+i.Name, i, i.AccessKeys)

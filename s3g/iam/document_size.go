@@ -20,20 +20,23 @@ const (
 	lastUseSize = len(`"":"2006-01-02T15:04:05Z",`)
 )
 
-// chargedSize returns the bytes of the document for which callers are responsible. The size does not depend on what
-// must always be possible to record: that the identity is disabled, and when each access key was last used.
+// chargedSize returns the size in bytes that counts towards the limit of the identity's document. Disabling the
+// identity, revoking a role and recording the use of a key must work even at the limit, so none of them changes this
+// size.
 func (i *Identity) chargedSize() int {
 	charged := *i
 	charged.Disabled = false
 	charged.LastUsed = nil
 	charged.OfRoot = false
 	charged.RootProof = ""
-	// A revocation encodes the trust policy anew, which escapes characters that the caller has not escaped.
+	// A role is charged as if it were revoked already, because a revocation encodes the trust policy anew, and the
+	// added escapes can make it longer.
 	if i.Kind == Role {
 		charged.Trust, _ = RevokedTrust(i.Trust)
 	}
 	content, _ := json.Marshal(&charged) // Tx.put has encoded the same values
 	size := len(content)
+	// Each key is charged for its entry in LastUsed, whether it has one yet or not.
 	for _, k := range i.AccessKeys {
 		size += len(k.ID) + lastUseSize
 	}

@@ -149,8 +149,8 @@ func (p *Policy) Document() string {
 	return ""
 }
 
-// edit returns a copy that may be changed.
-func (i *Identity) edit() *Identity {
+// editableCopy returns a copy that may be changed.
+func (i *Identity) editableCopy() *Identity {
 	c := *i
 	c.Tags = slices.Clone(i.Tags)
 	c.Attached = slices.Clone(i.Attached)
@@ -200,14 +200,14 @@ func (i *Identity) key(id string) *client.AccessKey {
 	return nil
 }
 
-func (p *Policy) edit() *Policy {
+func (p *Policy) editableCopy() *Policy {
 	c := *p
 	c.Tags = slices.Clone(p.Tags)
 	c.Versions = slices.Clone(p.Versions)
 	return &c
 }
 
-func (p *Provider) edit() *Provider {
+func (p *Provider) editableCopy() *Provider {
 	c := *p
 	c.Tags = slices.Clone(p.Tags)
 	c.ClientIDs = slices.Clone(p.ClientIDs)

@@ -120,7 +120,7 @@ func (d *Directory) Change(ctx context.Context, kind Kind, name string, f func(t
 }
 
 func (tx *Tx) change(i *Identity, f func(tx *Tx, i *Identity) error) error {
-	i = i.edit()
+	i = i.editableCopy()
 	if err := f(tx, i); err != nil {
 		return err
 	}
@@ -169,8 +169,8 @@ func (tx *Tx) create(i *Identity) error {
 }
 
 // newIdentity returns a new identity with the properties that all Create operations set.
-func (c *call) newIdentity(kind Kind, limit int) (*Identity, error) {
-	name, err := c.name(kind.parameter(), limit)
+func (c *call) newIdentity(kind Kind, maxNameLength int) (*Identity, error) {
+	name, err := c.name(kind.parameter(), maxNameLength)
 	if err != nil {
 		return nil, err
 	}
@@ -248,7 +248,7 @@ func updateIdentity(kind Kind) operation {
 			if err != nil {
 				return err
 			}
-			i := old.edit()
+			i := old.editableCopy()
 			if err := c.readNewName(i); err != nil {
 				return err
 			}
@@ -260,7 +260,7 @@ func updateIdentity(kind Kind) operation {
 				return nil
 			}
 			if kind == User {
-				if err := c.dir.unused(c.ctx, i.Name); err != nil {
+				if err := c.dir.checkNameUnused(c.ctx, i.Name); err != nil {
 					return err
 				}
 			}
@@ -296,6 +296,7 @@ func (tx *Tx) rename(old, i *Identity) error {
 		return fail(http.StatusBadRequest, "InvalidInput",
 			"The user %s owns its buckets by name and cannot be renamed.", old.Name)
 	}
+	// The name of a user can serve as an access key, so it must differ from all keys.
 	if i.Kind == User && tx.keys[i.Name] != nil {
 		return alreadyExists("Access key", i.Name)
 	}
@@ -306,7 +307,7 @@ func (tx *Tx) rename(old, i *Identity) error {
 		}
 		// Users list their groups by name.
 		if n := slices.Index(other.Groups, old.Name); i.Kind == Group && n >= 0 {
-			user := other.edit()
+			user := other.editableCopy()
 			user.Groups[n] = i.Name
 			tx.PutIdentity(user)
 		}

@@ -109,7 +109,7 @@ func changeProvider(f func(c *call, p *Provider) error) operation {
 			if err != nil {
 				return err
 			}
-			p = p.edit()
+			p = p.editableCopy()
 			if err := f(c, p); err != nil {
 				return err
 			}

@@ -29,7 +29,7 @@ func (s *State) signer(accessKey string) *Identity {
 	return s.Identity(User, accessKey)
 }
 
-// Used records that a request had a valid signature of a permanent access key.
+// Used records that a request had a valid signature of a permanent access key. SaveUses stores the time later.
 func (s *Service) Used(accessKey string, at time.Time) {
 	// Each change of a document costs all gateways something, so a recent use is not replaced.
 	if u := s.dir.state.Load().signer(accessKey); u == nil || at.Sub(u.LastUsed[accessKey]) < usePrecision {
@@ -53,18 +53,19 @@ func (u *uses) pending() map[string]time.Time {
 func (s *Service) SaveUses(ctx context.Context) error {
 	for pending := s.uses.pending(); len(pending) > 0; {
 		// om limits the documents in one change, so the uses are stored in batches.
-		some := map[string]time.Time{}
+		batch := map[string]time.Time{}
 		for key, at := range pending {
-			if len(some) < usesPerSave {
-				some[key] = at
+			if len(batch) < usesPerSave {
+				batch[key] = at
 				delete(pending, key)
 			}
 		}
-		if err := s.dir.Update(ctx, func(tx *Tx) error { tx.putUses(some); return nil }); err != nil {
+		if err := s.dir.Update(ctx, func(tx *Tx) error { tx.putUses(batch); return nil }); err != nil {
 			return err
 		}
+		// The keys of the stored batch are no longer pending.
 		s.uses.mu.Lock()
-		maps.DeleteFunc(s.uses.last, func(key string, _ time.Time) bool { return !some[key].IsZero() })
+		maps.DeleteFunc(s.uses.last, func(key string, _ time.Time) bool { return !batch[key].IsZero() })
 		s.uses.mu.Unlock()
 	}
 	return nil
@@ -78,12 +79,13 @@ func (tx *Tx) putUses(last map[string]time.Time) {
 		if u == nil || !at.After(u.LastUsed[key]) {
 			continue
 		}
-		// A gateway with another root password would store root's keys as inactive, also for the other gateways.
-		if tx.root.differFrom(u) {
+		// If this gateway has another root password, it has loaded root's keys as inactive. Storing its copy of u would
+		// deactivate them at the other gateways too.
+		if tx.root.passwordChangedSince(u) {
 			continue
 		}
 		if users[u] == nil {
-			users[u] = u.edit()
+			users[u] = u.editableCopy()
 		}
 		users[u].LastUsed[key] = at
 	}

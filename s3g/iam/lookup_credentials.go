@@ -44,10 +44,10 @@ func (s *Service) authenticate(ctx context.Context, find FindCredential, accessK
 // session returns the caller and the secret of a session.
 func (s *Service) session(ctx context.Context, find FindCredential, accessKey, sealed string,
 	began time.Time) (*Caller, string, error) {
-	bad := s3err.InvalidToken.WithField("Token-0", sealed)
+	errInvalid := s3err.InvalidToken.WithField("Token-0", sealed)
 	t, err := s.sealer.unseal(sealed)
 	if err != nil || t.Key != accessKey {
-		return nil, "", bad
+		return nil, "", errInvalid
 	}
 	if began.Unix() >= t.Expires {
 		return nil, "", s3err.ExpiredToken.WithField("Token-0", sealed)
@@ -57,20 +57,21 @@ func (s *Service) session(ctx context.Context, find FindCredential, accessKey, s
 		return nil, "", err
 	}
 	if base == nil || base.ID != t.ID { // a new user or role with the same name does not inherit sessions
-		return nil, "", bad
+		return nil, "", errInvalid
 	}
-	state, err := s.dir.State(ctx, 0)
+	state, err := s.dir.State(ctx, anyVersion)
 	if err != nil {
 		return nil, "", err
 	}
 	if state.hasLockedOut(t) {
-		return nil, "", bad
+		return nil, "", errInvalid
 	}
 	// Disabling an access key ends its sessions for good, even if the key is enabled again.
 	key := cmp.Or(t.Parent, t.FirstKey)
+	// The key that began the session is either an additional key, or the name of its user.
 	user := cmp.Or(state.AccessKeyOwner(key), state.Identity(User, key))
 	if user != nil && t.Issued < user.Reactivated[key].Unix() {
-		return nil, "", bad
+		return nil, "", errInvalid
 	}
 	return state.session(base, t), t.secret, nil
 }
@@ -79,13 +80,15 @@ func (s *Service) session(ctx context.Context, find FindCredential, accessKey, s
 // long as the access key that began it is active and has the same secret. A session of single sign-on is valid as long
 // as the settings are the same.
 func (s *Service) parent(ctx context.Context, find FindCredential, t *token) (*Caller, error) {
+	// Both fields name the permanent access key that began the session. A web identity has none.
 	if key := cmp.Or(t.Parent, t.FirstKey); key != "" {
-		// The session of a role also depends on that key, but belongs to the role.
+		// The key must be valid for every kind of session. But the session of a role belongs to the role, which is
+		// looked up below.
 		if user, err := s.sessionStarter(ctx, find, key, t); err != nil || t.Kind != roleSession {
 			return user, err
 		}
 	}
-	state, err := s.dir.State(ctx, 0)
+	state, err := s.dir.State(ctx, anyVersion)
 	if err != nil {
 		return nil, err
 	}
@@ -96,24 +99,27 @@ func (s *Service) parent(ctx context.Context, find FindCredential, t *token) (*C
 		return state.signOnCaller(t), nil
 	}
 	role := state.Identity(Role, t.Name)
-	// The mark ends all sessions of roles that had begun until its time.
+	// A revocation sets this mark, which ends all sessions of roles that had begun until then.
 	if role == nil || t.Issued <= state.marks[RoleSessionsMark].Time.Unix() {
 		return nil, nil
 	}
 	return state.caller(role), nil
 }
 
-// sessionStarter returns the user of the access key that began a session, or an error if that key is no longer valid.
-// The tokens that the release candidate has issued for roles have no proof.
+// sessionStarter returns the user of the access key that began a session. It fails if that key is no longer valid, or
+// has another secret than the one whose digest is in t.Proof.
 func (s *Service) sessionStarter(ctx context.Context, find FindCredential, key string, t *token) (*Caller, error) {
 	user, secret, err := s.authenticate(ctx, find, key, "", s.now())
+	// The release candidate of Mini Ozone issued tokens for roles without a proof, and these stay valid.
 	needsNoProof := t.Proof == nil && t.Kind == roleSession
 	switch {
 	case err != nil:
 		return user, err
 	case needsNoProof || hmac.Equal(t.Proof, s.sealer.proof(secret)):
 		return user, err
-	case s.cfg.Outdated(key): // the session may have begun with a newer secret than the cached one
+	case s.cfg.Outdated(key):
+		// The session may have begun with a newer secret than the cached one. Outdated has dropped the cached secret,
+		// so the second attempt asks om.
 		return s.sessionStarter(ctx, find, key, t)
 	}
 	return nil, s3err.InvalidAccessKeyID.WithField("AWSAccessKeyId", t.Key)

@@ -29,9 +29,9 @@ const maxEntities = 100_000
 // maxInline is the size of all inline policies together.
 var maxInline = map[Kind]int{User: 2048, Group: 5120, Role: 10240}
 
-// builtIn is the error for a new policy with the name of a built-in one. MinIO's clients choose policies by their
+// builtInError is the error for a new policy with the name of a built-in one. MinIO's clients choose policies by their
 // names, so it could otherwise be attached in place of the built-in one.
-func builtIn(name string) error {
+func builtInError(name string) error {
 	return fail(http.StatusConflict, "EntityAlreadyExists", "The policy %s is built in.", name)
 }
 
@@ -69,7 +69,7 @@ func (d *Directory) PutPolicy(ctx context.Context, name, document string) error 
 	}
 	return d.Update(ctx, func(tx *Tx) error {
 		if p := tx.PolicyNamed(name); p != nil && p.aws {
-			return builtIn(name)
+			return builtInError(name)
 		}
 		tx.SetPolicyDocument(name, document)
 		return nil
@@ -80,7 +80,7 @@ func (d *Directory) PutPolicy(ctx context.Context, name, document string) error 
 func (tx *Tx) SetPolicyDocument(name, document string) {
 	p := &Policy{Name: name, Path: "/", ID: newID(idPrefixes[policyKind], idLength), Created: tx.Now, Next: 1}
 	if old := tx.policies[name]; old != nil {
-		p = old.edit()
+		p = old.editableCopy()
 	}
 	p.Versions = nil // the document replaces all versions, and becomes the default
 	p.add(document, tx, true)
@@ -176,7 +176,7 @@ func createPolicy(c *call) (fields, error) {
 		return nil, err
 	}
 	if awsPolicies()[name] != nil {
-		return nil, builtIn(name)
+		return nil, builtInError(name)
 	}
 	p := &Policy{Name: name, Path: path, Description: c.Form.Get("Description"), Tags: c.tags()}
 	if err := checkTags(p.Tags); err != nil {
@@ -196,13 +196,15 @@ func createPolicy(c *call) (fields, error) {
 		p.Created = tx.Now
 		p.Versions = nil // Update may call this function again
 		p.Next = 1
-		p.add(document, tx, true)
+		const asDefault = true
+		p.add(document, tx, asDefault)
 		tx.PutPolicy(p)
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
+	// A new policy is attached to nobody, so an empty state gives the right counts.
 	return fields{{"Policy", p.shown(newState(), inFull)}}, nil
 }
 
@@ -241,7 +243,7 @@ func (c *call) changePolicy(f func(tx *Tx, p *Policy) error) error {
 		if err != nil {
 			return err
 		}
-		p = p.edit()
+		p = p.editableCopy()
 		if err := f(tx, p); err != nil {
 			return err
 		}

@@ -54,8 +54,8 @@ func (d *Directory) ExpectHTTPS(ctx context.Context, expected bool) error {
 	})
 }
 
-// clientSecretMark returns since when single sign-on has had its client secret. The time is zero for the first secret.
-// A new secret applies from the start of the gateway, even before RecordSecrets has succeeded.
+// clientSecretMark returns a hash of the client secret of single sign-on (Proof), and since when that secret has been
+// in use (Time). The time is zero for the store's first secret.
 func (s *Service) clientSecretMark(state *State) Mark {
 	stored := state.marks[signOnMark]
 	proof := s.sealer.proof(s.cfg.SingleSignOn.ClientSecret)
@@ -67,10 +67,12 @@ func (s *Service) clientSecretMark(state *State) Mark {
 	case s.started.Before(stored.Time): // a gateway that started later has a newer secret
 		return stored
 	}
+	// This gateway has a new secret, which applies from its start, even before RecordSecrets has stored it.
 	return Mark{Time: s.started, Proof: proof}
 }
 
-// RecordSecrets stores proofs of the root password and the client secret, so that the next start notices a change.
+// RecordSecrets stores hashes ("proofs") of the root password and of the client secret of single sign-on, so that the
+// next start notices a change.
 func (s *Service) RecordSecrets(ctx context.Context) error {
 	return s.dir.Update(ctx, func(tx *Tx) error {
 		mark := s.clientSecretMark(tx.State)
@@ -78,18 +80,19 @@ func (s *Service) RecordSecrets(ctx context.Context) error {
 			tx.put(signOnMark, mark, nil)
 		}
 		s.recordRootPassword(tx)
-		// The release candidate has stored root's user without a proof, which PutIdentity adds. An existing proof is
-		// not replaced, so a start with a mistyped password does no lasting harm.
+		// The release candidate of Mini Ozone stored the user with root's access keys without a proof. Storing it again
+		// adds one. An existing proof is not replaced, so a start with a mistyped password does no lasting harm.
 		u := tx.Identity(User, s.cfg.RootAccessKey)
 		holdsRootKeys := u != nil && u.OfRoot
 		if holdsRootKeys && u.RootProof == "" {
-			tx.PutIdentity(u.edit())
+			tx.PutIdentity(u.editableCopy())
 		}
 		return nil
 	})
 }
 
-// recordRootPassword notes the first use of a password, so a return to an earlier password does not count as a change.
+// recordRootPassword stores a hash ("proof") of this gateway's root password, and when that password was first used. A
+// return to an earlier password keeps its first time, and so does not count as a new password.
 func (s *Service) recordRootPassword(tx *Tx) {
 	if s.cfg.RootAccessKey == "" {
 		return
@@ -106,6 +109,8 @@ func (s *Service) recordRootPassword(tx *Tx) {
 	if _, known := mark.FirstUses[proof]; !known {
 		mark.FirstUses[proof] = firstUse
 	}
+	// The previous start had another password. All gateways are assumed to have this one from now on, until
+	// RecordRootAgreement says otherwise.
 	if string(stored.Proof) != proof {
 		mark.Proof = []byte(proof)
 		mark.OthersEnded = s.now()
@@ -120,7 +125,7 @@ func (s *Service) HasHadSeveralRootPasswords() bool {
 
 // RootPasswordsDiffer reports whether IAM says that another root password is in use.
 func (s *Service) RootPasswordsDiffer(ctx context.Context) bool {
-	state, err := s.dir.State(ctx, 0)
+	state, err := s.dir.State(ctx, anyVersion)
 	if err != nil {
 		return false
 	}
@@ -131,6 +136,8 @@ func (s *Service) RootPasswordsDiffer(ctx context.Context) bool {
 // RecordRootAgreement stores whether all running gateways have the root password of this one.
 func (s *Service) RecordRootAgreement(ctx context.Context, agree bool) error {
 	return s.dir.Update(ctx, func(tx *Tx) error {
+		// The mark has a hash of a password (Proof), and the time since which no gateway has had another password
+		// (OthersEnded). That time is zero while the gateways differ.
 		mark := tx.marks[RootMark]
 		proof := tx.root.proofIn(mark)
 		recordsAgreement := !mark.OthersEnded.IsZero()
@@ -142,6 +149,7 @@ func (s *Service) RecordRootAgreement(ctx context.Context, agree bool) error {
 		case !agree && recordsAgreement:
 			mark.OthersEnded = time.Time{}
 		default:
+			// The mark is up to date.
 			return nil
 		}
 		tx.put(RootMark, mark, nil)
@@ -169,11 +177,12 @@ type RootPasswordPast struct {
 
 // LookUpRootPassword returns what the store remembers of a password, before a gateway starts with that password.
 func (d *Directory) LookUpRootPassword(ctx context.Context, password string) (past RootPasswordPast, _ error) {
-	state, err := d.State(ctx, 0)
+	state, err := d.State(ctx, anyVersion)
 	mark, exists := state.marks[RootMark]
 	if err != nil || !exists {
 		return past, err
 	}
+	// The store knows each password only by this salted hash.
 	proof := (&rootCredentials{password: password}).proofIn(mark)
 	if firstUse, isKnown := mark.FirstUses[proof]; isKnown {
 		for _, other := range mark.FirstUses {

@@ -51,11 +51,13 @@ type SignInRole struct {
 	Seconds   int // longest session
 }
 
-// client returns the id that the console has at the provider, "" if people cannot sign in there.
+// client returns the console's client id at the provider, and the provider's title on the sign-in page. Both are "" if
+// people cannot sign in there.
 func (p *Provider) client() (id, title string) {
 	if p.signOn != nil {
 		return p.signOn.ClientID, cmp.Or(p.signOn.DisplayName, p.Name)
 	}
+	// A provider of IAM is offered only if it has the tag "console", whose value is the title.
 	i := slices.IndexFunc(p.Tags, func(t Tag) bool { return t.Key == consoleTag })
 	if i < 0 || len(p.ClientIDs) == 0 {
 		return "", ""
@@ -65,7 +67,7 @@ func (p *Provider) client() (id, title string) {
 
 // SignInPages returns the pages of the identity providers for people. It omits those that do not respond.
 func (s *Service) SignInPages(ctx context.Context) ([]SignInPage, error) {
-	state, err := s.dir.State(ctx, 0)
+	state, err := s.dir.State(ctx, anyVersion)
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +116,7 @@ func scope(supported []string) string {
 
 // Redeem exchanges a code for an identity token. r provides the condition keys of the request.
 func (s *Service) Redeem(ctx context.Context, r *Request, sender netip.Addr, code Code) (*SignIn, error) {
-	state, err := s.dir.State(ctx, 0)
+	state, err := s.dir.State(ctx, anyVersion)
 	if err != nil {
 		return nil, err
 	}
@@ -144,6 +146,7 @@ func (s *Service) Redeem(ctx context.Context, r *Request, sender netip.Addr, cod
 		return nil, invalidToken("The identity provider sent the token of another sign-in. Try again.")
 	}
 	in := &SignIn{Token: raw, Session: c.personName(p), Roles: []SignInRole{}}
+	// Single sign-on has no roles. The console gets one entry without a name, for the length of the session.
 	if p.signOn != nil {
 		in.Roles = append(in.Roles, SignInRole{Seconds: userSessionDefault})
 		return in, nil
@@ -181,15 +184,18 @@ func (v *verifier) redeem(ctx context.Context, p *Provider, sender netip.Addr, c
 			"The token endpoint of the identity provider %s is at another address.", p.URL)
 	}
 	config := oauth2.Config{ClientID: id, Endpoint: provider.Endpoint(), RedirectURL: code.Redirect}
-	config.Endpoint.AuthStyle = oauth2.AuthStyleInParams // the verifier takes the place of a secret
+	// Unless a client secret is configured, the PKCE verifier alone proves who began the sign-in.
+	config.Endpoint.AuthStyle = oauth2.AuthStyleInParams
 	if p.signOn != nil && p.signOn.ClientSecret != "" {
 		config.ClientSecret = p.signOn.ClientSecret
 		config.Endpoint.AuthStyle = oauth2.AuthStyleAutoDetect
 	}
+	// A redirect could lead the code to a host that was not checked above.
 	noRedirects := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	client := &http.Client{Transport: v.direct, Timeout: fetchTimeout, CheckRedirect: noRedirects}
 	ctx = context.WithValue(ctx, oauth2.HTTPClient, client)
 	token, err := config.Exchange(ctx, code.Code, oauth2.VerifierOption(code.Verifier))
+	// The status tells the operator about failures of single sign-on, but a canceled request is not one.
 	if p.signOn != nil && ctx.Err() == nil {
 		v.trouble.noteExchange(err, v.now())
 	}

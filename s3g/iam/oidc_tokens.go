@@ -73,8 +73,8 @@ func expiredToken(at time.Time) error {
 		at.UTC().Format(timeFormat))
 }
 
-// addressing returns the issuer and the audience that a token names. They are not verified yet.
-func addressing(token string) (issuer string, audience []string, err error) {
+// issuerAndAudience returns the issuer and the audience that a token names. They are not verified yet.
+func issuerAndAudience(token string) (issuer string, audience []string, err error) {
 	claims := jwt.MapClaims{}
 	if len(token) <= maxWebToken {
 		_, _, _ = jwt.NewParser().ParseUnverified(token, claims) // verify finds out what else is wrong with it
@@ -246,34 +246,37 @@ type response struct {
 	err    error
 }
 
-// RoundTrip implements http.RoundTripper.
+// RoundTrip implements http.RoundTripper. It fetches each URL at most once in fetchEvery, and otherwise repeats the
+// last response.
 func (f *fetcher) RoundTrip(r *http.Request) (*http.Response, error) {
 	f.mu.Lock()
-	e := f.known[r.URL.String()]
-	if e == nil {
-		e = &fetched{}
-		e.last.Store(&response{err: errFetching})
-		f.known[r.URL.String()] = e // the URLs are those of providers that administrators have created
+	entry := f.known[r.URL.String()]
+	if entry == nil {
+		entry = &fetched{}
+		entry.last.Store(&response{err: errFetching})
+		f.known[r.URL.String()] = entry // the URLs are those of providers that administrators have created
 	}
 	f.mu.Unlock()
 	// One caller fetches while the others wait for its response. If too many wait, the rest get the last response.
-	if e.waiting.Add(1) <= maxFetchWaits {
-		e.turn.Lock()
-		if now := f.now(); now.Sub(e.tried) >= fetchEvery {
-			e.tried = now
-			e.last.Store(fetch(r, f.next, now, e.last.Load()))
+	if entry.waiting.Add(1) <= maxFetchWaits {
+		entry.turn.Lock()
+		if now := f.now(); now.Sub(entry.tried) >= fetchEvery {
+			entry.tried = now
+			entry.last.Store(fetch(r, f.next, now, entry.last.Load()))
 		}
-		e.turn.Unlock()
+		entry.turn.Unlock()
 	}
-	e.waiting.Add(-1)
-	a := e.last.Load()
-	if a.err != nil {
-		return nil, a.err
+	entry.waiting.Add(-1)
+	latest := entry.last.Load()
+	if latest.err != nil {
+		return nil, latest.err
 	}
 	return &http.Response{
-		StatusCode: a.status, Status: http.StatusText(a.status), Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
-		Header: a.header.Clone(), Body: io.NopCloser(bytes.NewReader(a.body)), ContentLength: int64(len(a.body)),
-		Request: r,
+		StatusCode: latest.status, Status: http.StatusText(latest.status),
+		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
+		Header: latest.header.Clone(), Body: io.NopCloser(bytes.NewReader(latest.body)),
+		ContentLength: int64(len(latest.body)),
+		Request:       r,
 	}, nil
 }
 

@@ -56,6 +56,7 @@ func nameIn(claims map[string]any) string {
 	if !isReadableName(name) {
 		return ""
 	}
+	// Many providers let people choose any user name, so one with an @ must not pass for a verified address.
 	if strings.Contains(name, "@") {
 		return unverifiedPrefix + name
 	}
@@ -171,12 +172,13 @@ func (s *State) actorOf(webIdentity string) string {
 	return cmp.Or(s.marks[PersonMark(webIdentity)].Actor, webIdentity)
 }
 
-// notePerson records the caller, who is about to get a session. The jobs of a CI system assume roles under ever new
-// subjects, and have no name, so they get no note.
+// notePerson stores the name of a person who signs in through an identity provider, so that histories can show the name
+// and an administrator can lock the person out.
 func (c *call) notePerson(t *token) error {
 	document := PersonMark(t.WebIdentity)
 	name := nameIn(c.web.claims)
 	known, isKnown := c.state.marks[document]
+	// The jobs of a CI system have no name, and assume roles under ever new subjects, so they are not recorded.
 	isProgram := name == "" && t.Kind != signOnSession
 	isUnchanged := isKnown && known.Name == name
 	if isProgram || isUnchanged {
@@ -186,13 +188,15 @@ func (c *call) notePerson(t *token) error {
 		m := tx.marks[document]
 		m.WebIdentity = t.WebIdentity
 		m.Name = name
+		// The Actor is the name in histories and logs. It is chosen at the first sign-in, and never changes.
 		m.Actor = cmp.Or(m.Actor, tx.unusedActor(name, t.WebIdentity))
 		tx.put(document, m, nil)
 		return nil
 	})
 }
 
-// unusedActor returns the Actor for a new person. Only a namesake gets the subject in it.
+// unusedActor chooses the unique name under which histories and logs show a new person: "NAME (PROVIDER)" or, if
+// another person has that already, "NAME (PROVIDER SUBJECT)". webIdentity is "PROVIDER SUBJECT".
 func (s *State) unusedActor(name, webIdentity string) string {
 	if name == "" {
 		return webIdentity

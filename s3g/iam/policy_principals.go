@@ -15,9 +15,9 @@ import (
 // noEntity stands for a user or role that does not exist.
 var noEntity = authz.Entity{Kind: authz.ID}.String()
 
-// Principals returns which users, roles and sessions of roles a policy names, for authz.Policy.Bind. It must be stored
-// with the policy: as on AWS, the policy does not apply to others that get these names later. The error is
-// authz.ErrPrincipal if the policy names a user or role of this account that does not exist.
+// Principals maps the users, roles and sessions that a policy names to their permanent ids, such as "user/alice" to
+// "id/AIDA…". The result must be stored with the policy, for authz.Policy.Bind: as on AWS, the policy does not apply to
+// others who get these names later. The error is authz.ErrPrincipal if a user or role of this account does not exist.
 func (d *Directory) Principals(ctx context.Context, p *authz.Policy) (map[string]string, error) {
 	named := p.Entities()
 	if len(named) == 0 {
@@ -28,12 +28,12 @@ func (d *Directory) Principals(ctx context.Context, p *authz.Policy) (map[string
 		return nil, err
 	}
 	ids := map[string]string{}
-	for e, own := range named {
+	for e, ofThisAccount := range named {
 		id, err := d.resolve(ctx, s, e)
 		switch {
 		case err != nil:
 			return nil, err
-		case id == noEntity && own:
+		case id == noEntity && ofThisAccount:
 			return nil, authz.ErrPrincipal
 		}
 		ids[e.String()] = id
@@ -47,11 +47,11 @@ func (d *Directory) resolve(ctx context.Context, s *State, e authz.Entity) (stri
 	if entity := resolvePermanent(e); entity != "" {
 		return entity, nil
 	}
-	last := e.Name[strings.LastIndexByte(e.Name, '/')+1:] // the name without its path
+	bareName := e.Name[strings.LastIndexByte(e.Name, '/')+1:] // the name without its path
 	query := client.UserQuery{Name: e.Name}
 	switch e.Kind {
 	case authz.Role:
-		if r := s.Identity(Role, last); r != nil && entityOf(r.ARN()) == e {
+		if r := s.Identity(Role, bareName); r != nil && entityOf(r.ARN()) == e {
 			return r.entity().String(), nil
 		}
 		return noEntity, nil
@@ -67,7 +67,8 @@ func (d *Directory) resolve(ctx context.Context, s *State, e authz.Entity) (stri
 		}
 		query = client.UserQuery{CanonicalID: e.Name}
 	}
-	if u := s.Identity(User, last); u != nil && slices.Contains(authz.UserEntities(u.Path, u.Name, false), e) {
+	// A user of IAM matches only if e has the user's path too.
+	if u := s.Identity(User, bareName); u != nil && slices.Contains(authz.UserEntities(u.Path, u.Name, false), e) {
 		return u.entity().String(), nil
 	}
 	// Only om knows the users without a document, and finds a user by the canonical id of its name.
@@ -103,6 +104,7 @@ func (d *Directory) GranteeID(ctx context.Context, u client.User) (string, error
 	if err != nil {
 		return "", err
 	}
+	// Only users of "ozone s3" have an Owner. They keep the canonical id of their name.
 	if i := s.Identity(User, u.Name); i != nil && i.Owner == "" {
 		return identity.CanonicalID(i.ID), nil
 	}
@@ -111,7 +113,7 @@ func (d *Directory) GranteeID(ctx context.Context, u client.User) (string, error
 
 // Grantee returns the name of the user of IAM whose GranteeID is id, "" if there is none.
 func (d *Directory) Grantee(ctx context.Context, id string) (string, error) {
-	s, err := d.State(ctx, 0)
+	s, err := d.State(ctx, anyVersion)
 	if err != nil {
 		return "", err
 	}

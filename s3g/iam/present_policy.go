@@ -34,7 +34,8 @@ func permanentName(entity string) string {
 	return cmp.Or(name, idOfNobody)
 }
 
-// resolvePermanent is the reverse of permanentName. It returns "" for another name.
+// resolvePermanent returns the entity for a principal that is written as a unique id, or as arn:aws:iam::NAME:root.
+// These forms never change their meaning, and need no lookup. It returns "" for all others.
 func resolvePermanent(e authz.Entity) string {
 	owner := ownerARN.FindStringSubmatch(e.Name)
 	switch {
@@ -67,8 +68,9 @@ func (d *Directory) PresentPolicy(ctx context.Context, text []byte, bound map[st
 	return d.withPresentNames(ctx, text, bound, authz.MaxPolicy-len(text))
 }
 
-// withPresentNames is PresentPolicy for a policy that is spare bytes below its limit. A renamed user whose new ARN does
-// not fit is shown by its unique id.
+// withPresentNames returns a policy whose principals have the names that they have now. bound maps the names in the
+// text to the entities that they meant when the policy was stored. The text may grow by spare bytes; a renamed user
+// whose new ARN does not fit is shown by its unique id.
 func (d *Directory) withPresentNames(
 	ctx context.Context, text []byte, bound map[string]string, spare int,
 ) ([]byte, error) {
@@ -86,7 +88,7 @@ func (d *Directory) withPresentNames(
 		if !isBound {
 			return value, nil
 		}
-		if now, err := d.resolve(ctx, s, named); err != nil || now == entity {
+		if meantNow, err := d.resolve(ctx, s, named); err != nil || meantNow == entity {
 			return value, err
 		}
 		// The name no longer means the entity. Show the new ARN of a renamed user, or else the unique id.
@@ -94,7 +96,8 @@ func (d *Directory) withPresentNames(
 		quoted, _ := json.Marshal(arn) // a string cannot fail; a path may have characters that need escapes
 		growth := len(quoted) - len(`""`) - len(value)
 		if renamed, isValid := authz.NamedEntity(key, arn); isValid && growth <= spare {
-			if now, err := d.resolve(ctx, s, renamed); err != nil || now == entity {
+			// The new ARN is shown only if storing it would name the same entity again.
+			if meantNow, err := d.resolve(ctx, s, renamed); err != nil || meantNow == entity {
 				spare -= growth
 				return arn, err
 			}

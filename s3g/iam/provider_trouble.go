@@ -37,7 +37,8 @@ type providerTrouble struct {
 	checked, refused    time.Time
 }
 
-// noteExchange records the outcome of the exchange of a code. Anyone can send codes, so a wrong code is no trouble.
+// noteExchange records for the operator how the provider has answered the exchange of a sign-in code. A nil err clears
+// an earlier failure. The refusal of a wrong code is ignored, because anyone can send codes.
 func (t *providerTrouble) noteExchange(err error, now time.Time) {
 	if r, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
 		status := r.Response.StatusCode
@@ -62,13 +63,15 @@ func (t *providerTrouble) checkIsDue(now time.Time) bool {
 	return t.unreadable != nil || now.Sub(t.checked) >= checkProviderEvery
 }
 
-// CheckSignOn reads the configuration and the keys of the provider, unless they were fine a short while ago.
+// CheckSignOn reads the configuration and the keys of the provider, unless they were fine a short while ago. It records
+// the outcome for SignOnTrouble.
 func (s *Service) CheckSignOn(ctx context.Context) {
 	t := &s.oidc.trouble
 	if !t.checkIsDue(s.now()) {
 		return
 	}
 	err := s.readSignOnProvider(ctx)
+	// Callers of the API get a vague error, but the operator needs the cause behind it.
 	if known, ok := errors.AsType[*unreadableError](err); ok {
 		err = known.reason
 	}
@@ -111,6 +114,7 @@ func (s *Service) SignOnTrouble() string {
 	t := &s.oidc.trouble
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	// A provider whose configuration cannot be read comes first, then its recent refusal to exchange a code.
 	err := t.unreadable
 	if err == nil && s.now().Sub(t.refused) < refusalShownFor {
 		err = t.refusal
@@ -122,6 +126,7 @@ func (s *Service) SignOnTrouble() string {
 	if secret := s.cfg.SingleSignOn.ClientSecret; secret != "" { // the provider may quote the request
 		reason = strings.ReplaceAll(reason, secret, "REDACTED")
 	}
+	// Line breaks and other control characters become single spaces.
 	words := strings.FieldsFunc(reason, func(r rune) bool { return r <= ' ' })
 	return fmt.Sprintf("%.300s", strings.Join(words, " "))
 }

@@ -79,6 +79,7 @@ type operation func(c *call) (fields, error)
 // Serve executes a request and writes the response.
 func (s *Service) Serve(ctx context.Context, w http.ResponseWriter, r *Request) error {
 	name := r.Form.Get("Action")
+	// own marks a request to IAM's own API, in which a missing UserName means the caller.
 	c := &call{Request: r, Service: s, ctx: s.WithRequest(ctx, r), own: true}
 	result, err := c.execute(name)
 	if err != nil {
@@ -100,7 +101,7 @@ func (c *call) execute(name string) (result fields, err error) {
 	if ofSTS == nil && run == nil {
 		return nil, unknownOperation(name, c.Form.Get("Version"))
 	}
-	if c.state, err = c.dir.State(c.ctx, 0); err != nil {
+	if c.state, err = c.dir.State(c.ctx, anyVersion); err != nil {
 		return nil, err
 	}
 	if ofSTS != nil { // these authorize the caller themselves
@@ -148,7 +149,7 @@ func (c *call) correctNames() {
 			continue
 		}
 		i := c.state.lower()[strings.ToLower(string(kind)+"/"+name)]
-		if i != nil && !c.existing(parameter, name) { // a user without a document may have the exact spelling
+		if i != nil && !c.isExistingUser(parameter, name) { // a user without a document may have the exact spelling
 			c.Form.Set(parameter, i.Name)
 		}
 	}
@@ -194,7 +195,8 @@ var (
 // name returns a parameter that must be the name of an entity, of at most limit characters.
 func (c *call) name(parameter string, limit int) (string, error) {
 	v := c.Form.Get(parameter)
-	valid := nameForm.MatchString(v) || c.existing(parameter, v)
+	// An existing user may have a name that AWS would refuse, because "ozone s3" allows more characters.
+	valid := nameForm.MatchString(v) || c.isExistingUser(parameter, v)
 	validLength := v != "" && len(v) <= limit
 	if validLength && valid {
 		return v, nil
@@ -203,8 +205,8 @@ func (c *call) name(parameter string, limit int) (string, error) {
 		"the following: +=,.@_-, and have 1 to %d characters", lowerFirst(parameter), limit)
 }
 
-// existing reports whether v is an existing user. "ozone s3" allows names that AWS does not allow.
-func (c *call) existing(parameter, v string) bool {
+// isExistingUser reports whether v is an existing user. "ozone s3" allows names that AWS does not allow.
+func (c *call) isExistingUser(parameter, v string) bool {
 	if parameter != "UserName" {
 		return false
 	}

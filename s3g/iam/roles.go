@@ -41,13 +41,15 @@ func createRole(c *call) (fields, error) {
 	return fields{{"Role", i.shown(inFull)}}, nil
 }
 
-// trust returns the trust policy of the request and the users and roles that it names.
+// trust returns the trust policy of the request and the users and roles that it names. trusted maps their names to
+// their permanent ids.
 func (c *call) trust(parameter string) (document string, trusted map[string]string, err error) {
 	document, err = c.document(parameter, maxTrust, authz.ParseTrust)
 	if err == nil && !c.Open {
 		trusted, err = c.dir.Principals(c.ctx, parsed(document, authz.ParseTrust))
 	}
-	// Deleted principals are shown by their unique ids, and the policy must then still fit.
+	// Once a principal is deleted, the policy shows its unique id, which can be longer than its name. That text must
+	// also fit, so that clients can store it again.
 	if err == nil && size(document)+GrowthByUniqueIDs([]byte(document), trusted) > maxTrust {
 		err = limitExceeded("PolicySize", maxTrust)
 	}

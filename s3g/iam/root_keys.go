@@ -43,15 +43,16 @@ func (r *rootCredentials) proof(salt string) string {
 	return proof
 }
 
-// differFrom reports whether an identity was stored under another root password.
-func (r *rootCredentials) differFrom(i *Identity) bool {
+// passwordChangedSince reports whether an identity was stored under another root password.
+func (r *rootCredentials) passwordChangedSince(i *Identity) bool {
 	if r == nil || i.RootProof == "" {
 		return false
 	}
 	return i.RootProof != r.proofFor(i)
 }
 
-// endFormerKeys disables the user of a former root, and deactivates the access keys of a former password.
+// endFormerKeys is called for each identity that is loaded. If i holds the additional access keys of root, it disables
+// i if root has another name now, and deactivates the keys if root has another password.
 func (r *rootCredentials) endFormerKeys(i *Identity) {
 	if r == nil || !i.OfRoot {
 		return
@@ -59,10 +60,11 @@ func (r *rootCredentials) endFormerKeys(i *Identity) {
 	switch {
 	case i.Name != r.name:
 		i.Disabled = true
-	case r.differFrom(i):
+	case r.passwordChangedSince(i):
 		i.AccessKeys = slices.Clone(i.AccessKeys)
 		for n, k := range i.AccessKeys {
 			if !k.Inactive {
+				// EndedKeys tells these keys from those that somebody has deactivated on purpose.
 				i.EndedKeys = append(i.EndedKeys, k.ID)
 			}
 			i.AccessKeys[n].Inactive = true
@@ -70,7 +72,8 @@ func (r *rootCredentials) endFormerKeys(i *Identity) {
 	}
 }
 
-// stamp records in an identity that is being stored whether it belongs to the present root credentials.
+// stamp marks the user that holds root's additional access keys, just before the user is stored. The mark includes a
+// hash of the root password, so that a later change of the password ends the keys.
 func (r *rootCredentials) stamp(i *Identity) {
 	if r == nil {
 		return
@@ -79,7 +82,9 @@ func (r *rootCredentials) stamp(i *Identity) {
 	case i.Kind == User && i.Name == r.name:
 		i.OfRoot = true
 		i.RootProof = r.proofFor(i)
-	case i.OfRoot && !i.Disabled: // the user is enabled again, as an ordinary user
+	case i.OfRoot && !i.Disabled:
+		// This user belonged to a former name of root, and was disabled for that reason. Somebody has enabled it again,
+		// so it becomes an ordinary user.
 		i.OfRoot = false
 		i.RootProof = ""
 		i.Attached = slices.DeleteFunc(i.Attached, func(arn string) bool { return arn == AdministratorAccess })
@@ -111,6 +116,7 @@ func (s *State) RootKeys() (keys []RootKey) {
 			continue
 		}
 		for _, k := range u.AccessKeys {
+			// EndedKeys are inactive only because root got another password, so they are listed too.
 			if !k.Inactive || slices.Contains(u.EndedKeys, k.ID) {
 				keys = append(keys, RootKey{ID: k.ID, User: u.Name, Ended: k.Inactive || u.Disabled})
 			}

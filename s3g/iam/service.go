@@ -42,6 +42,7 @@ type FindCredential func(ctx context.Context, accessKey string) (client.Credenti
 
 // New returns a service.
 func New(store Store, cfg Config, credential FindCredential) (*Service, error) {
+	// Without a shared key, sessions are valid only at this gateway.
 	if len(cfg.SessionKey) == 0 {
 		cfg.SessionKey = make([]byte, 32)
 		_, _ = rand.Read(cfg.SessionKey) // never fails, see crypto/rand
@@ -57,6 +58,7 @@ func New(store Store, cfg Config, credential FindCredential) (*Service, error) {
 	oidc := newVerifier(cfg.Now, authorities.Transport(cfg.Authorities))
 	s := &Service{cfg: cfg, dir: dir, credential: credential, sealer: sealer, oidc: oidc, now: cfg.Now}
 	s.started = cfg.Now().Truncate(time.Second)
+	// Each later state inherits the root credentials from this first, empty one.
 	dir.state.Load().root = &rootCredentials{name: cfg.RootAccessKey, password: cfg.RootSecretKey}
 	return s, err
 }

@@ -127,6 +127,7 @@ func (s *sealer) proof(secret string) []byte { return s.mac("proof of " + secret
 
 // unseal returns the content of a session token. The caller checks when it expires.
 func (s *sealer) unseal(sealed string) (*token, error) {
+	// s.open caches the tokens that were decrypted recently.
 	if t, ok := s.open.Get(sealed); ok {
 		return t, nil
 	}

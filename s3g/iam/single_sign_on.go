@@ -123,8 +123,8 @@ func (c *call) signOnPolicies(settings *SingleSignOn) (arns []string, err error)
 	return arns, nil
 }
 
-// claimedPolicies returns the ARNs of the policies that a claim names. Names without a policy are skipped, because most
-// groups of a person have nothing to do with this store. A Deny that the claim may mean is never skipped.
+// claimedPolicies returns the ARNs of the policies that a claim of an identity token names. Names without a policy are
+// skipped, because most groups of a person have nothing to do with this store.
 func (s *State) claimedPolicies(claims map[string]any, claim string) (arns []string, err error) {
 	if isUnverified(claims, claim) {
 		return nil, accessDenied("The identity provider has not verified the claim %q.", claim)
@@ -136,6 +136,7 @@ func (s *State) claimedPolicies(claims map[string]any, claim string) (arns []str
 	}
 	// The group "/interns" does not get the policy "interns". If that policy has a Deny, the person would have more
 	// rights than intended, so the sign-in is refused.
+	// looseSpelling trims slashes and spaces, and puts commas around each name, so that Contains matches whole names.
 	mentioned := looseSpelling(strings.Join(claimValues(claims[claim]), ","))
 	for name, p := range s.policies {
 		if !p.parsed.HasDeny() || !strings.Contains(mentioned, looseSpelling(name)) {
@@ -199,36 +200,41 @@ func (p *Policy) claimable() bool {
 // beginSignOn begins a session for the user of single sign-on. Without DurationSeconds, it ends with the token.
 func (c *call) beginSignOn(p *Provider) (fields, error) {
 	id := c.web.id
-	left := int(id.Expiry.Unix() - c.now().Unix())
+	secondsLeft := int(id.Expiry.Unix() - c.now().Unix())
 	switch {
-	case left <= 0: // MinIO has no grace period
+	case secondsLeft <= 0: // MinIO has no grace period
 		return nil, expiredToken(id.Expiry)
 	case id.IssuedAt.Before(c.clientSecretMark(c.state).Time):
 		return nil, invalidToken("The web identity token is older than the client secret. Sign in again.")
 	case id.Subject == "":
 		return nil, invalidToken("The web identity token has no subject.")
-	case c.state.role(c.roleARN()) != nil: // any other ARN is a placeholder, or MinIO's name for the role policy
+	case c.state.role(c.roleARN()) != nil:
+		// Single sign-on cannot assume a role of IAM. Any other RoleArn is ignored: it is a placeholder, or MinIO's
+		// name for the role policy.
 		return nil, accessDenied("To assume a role, the identity provider must be created in IAM.")
 	}
 	policies, err := c.signOnPolicies(p.signOn)
 	if err != nil {
 		return nil, err
 	}
-	sum := sha256.Sum256([]byte("openid:" + id.Subject + ":" + id.Issuer)) // the user's name on MinIO
+	// MinIO derives the person's user name in the same way.
+	sum := sha256.Sum256([]byte("openid:" + id.Subject + ":" + id.Issuer))
 	t := &token{
 		Kind: signOnSession, ID: base64.RawURLEncoding.EncodeToString(sum[:]), Proof: c.signOnProof(),
 		WebIdentity: c.Caller.WebIdentity, Attached: policies, Claims: jwtKeys(c.web.claims),
 	}
 	c.Caller = c.state.signOnCaller(t)
+	// The audit log shows the policies.
 	c.Name("PolicyArn", policies...)
+	// Signing in needs no Allow, but a Deny in the person's policies applies.
 	if q := c.question(c.Action, c.Caller.ARN); q.Denied() {
-		return nil, c.decided(q, q.Decide())
+		return nil, c.enforce(q, q.Decide())
 	}
 	c.Decision = authz.Decision{Allowed: true, Reason: "single sign-on gives the user policies"}
-	if err := c.limits(t); err != nil {
+	if err := c.readSessionPolicies(t); err != nil {
 		return nil, err
 	}
-	return c.issue(t, left, selfSessionMax)
+	return c.issueCredentials(t, secondsLeft, selfSessionMax)
 }
 
 // jwtKeys returns the condition keys jwt:sub and so on. As on MinIO, only the groups can be a list. An empty claim is
@@ -245,7 +251,9 @@ func jwtKeys(claims map[string]any) map[string][]string {
 		switch {
 		case name == lower:
 			keys[key] = []string{text}
-		case claims[lower] == nil: // MinIO ignores the case of names, so its Deny must apply here too
+		case claims[lower] == nil:
+			// MinIO would take a claim "Email" for jwt:email, so a Deny on that key must apply here too. Marking the
+			// key as unverified keeps an Allow from relying on it.
 			keys[key] = []string{text}
 			keys[authz.UnverifiedClaims] = append(keys[authz.UnverifiedClaims], key)
 		}
@@ -269,7 +277,8 @@ func (s *State) signOnCaller(t *token) *Caller {
 	p := &authz.Principal{Name: arn}
 	for _, policy := range t.Attached {
 		if named := s.Policy(policy); named != nil && named.BuiltIn() {
-			// An import since the start of the session may have hidden the built-in policy.
+			// Since the session began, an import may have created a policy with the name of this built-in one. The
+			// imported policy then applies instead.
 			policy = s.PolicyNamed(named.Name).ARN()
 		}
 		p.Policies = append(p.Policies, s.attached(policy))

@@ -44,7 +44,8 @@ func StateOf(documents []client.IAMDocument) *State {
 	return newState().with(client.IAMChanges{Complete: true, Documents: documents})
 }
 
-// with returns the state after the changes.
+// with returns the state after the changes. If c.Complete is set, c has all documents, and nothing of s is kept but the
+// root credentials.
 func (s *State) with(c client.IAMChanges) *State {
 	if c.Version == s.version && !c.Complete {
 		same := *s // a copy, in which the caller can set the time of reading
@@ -71,6 +72,8 @@ func (s *State) with(c client.IAMChanges) *State {
 			next.keys[k.ID] = i
 		}
 	}
+	// These two indexes are built only when they are first needed: identities by their names in lower case, and users
+	// of IAM by their ids in ACLs.
 	next.lower = sync.OnceValue(func() map[string]*Identity {
 		all := make(map[string]*Identity, len(next.identities))
 		for name, i := range next.identities {
@@ -158,8 +161,8 @@ func (s *State) addIdentity(kind Kind, d client.IAMDocument) {
 	s.identities[d.Name] = i
 }
 
-// ownARN returns the ARN of a policy that a document names. Some documents use AWS's partition or account,
-// because the policy was attached with such an ARN.
+// ownARN returns the one spelling of a policy's ARN that lookups accept. Stored users, groups and roles may name a
+// policy with another partition or account, because it was attached with such an ARN.
 func ownARN(policy string) string {
 	parts := strings.SplitN(policy, ":", 6) // arn:PARTITION:iam::ACCOUNT:RESOURCE
 	switch {

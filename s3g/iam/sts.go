@@ -34,8 +34,8 @@ var stsOperations = sync.OnceValue(func() map[string]operation {
 	}
 })
 
-// signed returns an error for anonymous callers.
-func (c *call) signed() error {
+// requireSigned returns an error for anonymous callers.
+func (c *call) requireSigned() error {
 	if c.Caller == nil {
 		return errAnonymous
 	}
@@ -44,30 +44,30 @@ func (c *call) signed() error {
 }
 
 func getCallerIdentity(c *call) (fields, error) {
-	if err := c.signed(); err != nil {
+	if err := c.requireSigned(); err != nil {
 		return nil, err
 	}
 	return fields{{"UserId", c.Caller.ID}, {"Account", identity.AccountID}, {"Arn", c.Caller.ARN}}, nil
 }
 
-// seconds returns the parameter DurationSeconds, which defaults to normal and can be up to most.
-func (c *call) seconds(normal, most int) (int, error) {
+// seconds returns the parameter DurationSeconds, or the default if the request has none.
+func (c *call) seconds(defaultSeconds, maxSeconds int) (int, error) {
 	v := c.Form.Get("DurationSeconds")
 	if v == "" {
-		return min(normal, most), nil
+		return min(defaultSeconds, maxSeconds), nil
 	}
 	n, err := strconv.Atoi(v)
 	if err != nil || n < minSession {
 		return 0, invalid("DurationSeconds must be at least %d.", minSession)
 	}
-	if n > most {
-		return 0, invalid("The requested DurationSeconds exceeds the maximum of %d seconds.", most)
+	if n > maxSeconds {
+		return 0, invalid("The requested DurationSeconds exceeds the maximum of %d seconds.", maxSeconds)
 	}
 	return n, nil
 }
 
-// limits reads the policies that limit the session.
-func (c *call) limits(t *token) error {
+// readSessionPolicies reads the policies that limit the session.
+func (c *call) readSessionPolicies(t *token) error {
 	const maxPolicyARNs = 10 // as on AWS
 	t.Policy = c.Form.Get("Policy")
 	t.PolicyARNs = c.listParameter("PolicyArns", ".arn")
@@ -92,10 +92,11 @@ func (c *call) limits(t *token) error {
 	return authz.CheckIdentity(t.Policy)
 }
 
-// issue returns the credentials of a new session. It lasts normal seconds, unless the request has
-// DurationSeconds, which can be up to most. It does not outlast the access key that begins it.
-func (c *call) issue(t *token, normal, most int) (fields, error) {
-	seconds, err := c.seconds(normal, most)
+// issueCredentials completes the token t and returns the credentials of the new session. The session lasts
+// defaultSeconds, unless the request has DurationSeconds, which can be up to maxSeconds. It does not outlast the access
+// key that begins it.
+func (c *call) issueCredentials(t *token, defaultSeconds, maxSeconds int) (fields, error) {
+	seconds, err := c.seconds(defaultSeconds, maxSeconds)
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +111,8 @@ func (c *call) issue(t *token, normal, most int) (fields, error) {
 	t.Key = newID("ASIA", keyLength)
 	t.Issued = c.now().Unix()
 	t.Expires = expires.Unix()
-	// The proof ends the session when its permanent key gets another secret. A chain of roles passes it on.
+	// The proof is a digest of the permanent key's secret, so the session ends when that secret changes. A session that
+	// assumes a role passes on its own proof. A web identity has no permanent key.
 	if c.Caller.WebIdentity == "" {
 		t.FirstKey = c.Caller.PermanentKey(c.AccessKey)
 		t.Proof = c.Caller.keyProof
@@ -119,13 +121,14 @@ func (c *call) issue(t *token, normal, most int) (fields, error) {
 		}
 	}
 	if c.web != nil {
-		// Without the note, nobody could lock the person out by name. Only new people and new names need a write,
-		// so the others can sign in even while the disk is full.
+		// Unless the person's name is stored, nobody could lock the person out by name. Only new people and new names
+		// need a write, so the others can sign in even while the disk is full.
 		if err := c.notePerson(t); err != nil {
 			return nil, err
 		}
 		c.Caller.actor = c.dir.state.Load().actorOf(t.WebIdentity)
 	}
+	// The audit log shows the new key.
 	c.Name("AccessKeyId", t.Key)
 	sealed, secret, err := c.sealer.seal(t)
 	if err != nil {
@@ -148,7 +151,7 @@ func (c *call) issue(t *token, normal, most int) (fields, error) {
 // ownSession returns the token for a session of the calling user. The session ends when the access
 // key of the request is no longer valid.
 func (c *call) ownSession(kind string) (*token, error) {
-	if err := c.signed(); err != nil {
+	if err := c.requireSigned(); err != nil {
 		return nil, err
 	}
 	if c.Caller.Temporary {
@@ -162,7 +165,7 @@ func getSessionToken(c *call) (fields, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.issue(t, userSessionDefault, userSessionMax)
+	return c.issueCredentials(t, userSessionDefault, userSessionMax)
 }
 
 func getFederationToken(c *call) (fields, error) {
@@ -179,7 +182,7 @@ func getFederationToken(c *call) (fields, error) {
 			return nil, err
 		}
 	}
-	if err := c.limits(t); err != nil {
+	if err := c.readSessionPolicies(t); err != nil {
 		return nil, err
 	}
 	t.Session = c.Form.Get("Name")
@@ -188,7 +191,7 @@ func getFederationToken(c *call) (fields, error) {
 	if !sessionName.MatchString(t.Session) || len(t.Session) > 32 {
 		return nil, invalid("Name must have 2 to 32 characters of [\\w+=,.@-].")
 	}
-	result, err := c.issue(t, userSessionDefault, userSessionMax)
+	result, err := c.issueCredentials(t, userSessionDefault, userSessionMax)
 	if err != nil {
 		return nil, err
 	}
@@ -217,7 +220,7 @@ func (c *call) roleARN() string {
 // assumeRole begins a session of a role. Without a role it is one of the caller, as in MinIO,
 // whose clients send no role or one that is not an ARN of AWS.
 func assumeRole(c *call) (fields, error) {
-	if err := c.signed(); err != nil {
+	if err := c.requireSigned(); err != nil {
 		return nil, err
 	}
 	// As on AWS: roles that trust everybody would lift the limits of the session.
@@ -245,19 +248,20 @@ func (c *call) assumeSelf() (fields, error) {
 		return nil, err
 	}
 	if q := c.question(c.Action, c.Caller.ARN); q.Denied() {
-		return nil, c.decided(q, q.Decide())
+		return nil, c.enforce(q, q.Decide())
 	}
-	if err := c.limits(t); err != nil {
+	if err := c.readSessionPolicies(t); err != nil {
 		return nil, err
 	}
-	return c.issue(t, defaultSession, selfSessionMax)
+	return c.issueCredentials(t, defaultSession, selfSessionMax)
 }
 
-// roleSession begins a session of the role that q is about, if its trust policy allows that.
-func (c *call) roleSession(q *authz.Question, most int, t *token) (fields, error) {
+// roleSession begins a session of the role that q is about, if its trust policy allows that. It completes the token t.
+// The session lasts at most maxSeconds.
+func (c *call) roleSession(q *authz.Question, maxSeconds int, t *token) (fields, error) {
 	role := c.state.role(q.ARN)
 	if role == nil {
-		return nil, c.decided(q, authz.Decision{Reason: "the role does not exist"})
+		return nil, c.enforce(q, authz.Decision{Reason: "the role does not exist"})
 	}
 	d := q.DecideTrust(role.trust)
 	t.Tags = c.tags()
@@ -270,11 +274,13 @@ func (c *call) roleSession(q *authz.Question, most int, t *token) (fields, error
 			Action:        "sts:TagSession",
 		}
 		if ofTags := tag.DecideTrust(role.trust); !ofTags.Allowed {
+			// The error and the audit log then name sts:TagSession.
 			q = &tag
 			d = ofTags
 		}
 	}
-	if err := c.decided(q, d); err != nil && !c.Open {
+	// Open mode records a denial, but allows everything.
+	if err := c.enforce(q, d); err != nil && !c.Open {
 		return nil, err
 	}
 	t.Kind = roleSession
@@ -284,10 +290,10 @@ func (c *call) roleSession(q *authz.Question, most int, t *token) (fields, error
 	if !sessionName.MatchString(t.Session) {
 		return nil, invalid("RoleSessionName must have 2 to 64 characters of [\\w+=,.@-].")
 	}
-	if err := c.limits(t); err != nil {
+	if err := c.readSessionPolicies(t); err != nil {
 		return nil, err
 	}
-	result, err := c.issue(t, defaultSession, min(most, role.MaxSession))
+	result, err := c.issueCredentials(t, defaultSession, min(maxSeconds, role.MaxSession))
 	if err != nil {
 		return nil, err
 	}
@@ -351,10 +357,10 @@ func (c *call) chooseRole(p *Provider) error {
 	return nil
 }
 
-// providerOf returns the provider that has to verify a token. If IAM and single sign-on have the same issuer, single
-// sign-on gets the tokens for its client, unless the request names a role of AWS's form.
+// providerOf returns the identity provider that has to verify a token: one that is stored in IAM, or that of single
+// sign-on, which comes from the settings.
 func (c *call) providerOf(raw string) (*Provider, error) {
-	iss, audience, err := addressing(raw)
+	iss, audience, err := issuerAndAudience(raw)
 	if err != nil {
 		return nil, err
 	}
@@ -364,6 +370,8 @@ func (c *call) providerOf(raw string) (*Provider, error) {
 			stored = p
 		}
 	}
+	// Both may have the same issuer. Single sign-on then gets the tokens for its client id, unless the request names a
+	// role of this account.
 	namesRole := strings.HasPrefix(c.roleARN(), arnPrefix)
 	meantForSignOn := !namesRole && slices.Contains(audience, c.cfg.SingleSignOn.ClientID)
 	if stored != nil && !meantForSignOn {

@@ -26,14 +26,14 @@ const (
 func (d *Directory) CreateUser(ctx context.Context, u Identity) (*Identity, error) {
 	u.Kind = User
 	u.Path = cmp.Or(u.Path, "/")
-	if err := d.unused(ctx, u.Name); err != nil {
+	if err := d.checkNameUnused(ctx, u.Name); err != nil {
 		return nil, err
 	}
 	return &u, d.Update(ctx, func(tx *Tx) error { return tx.create(&u) })
 }
 
-// unused returns an error if there is a user with that name, including users without a document.
-func (d *Directory) unused(ctx context.Context, name string) error {
+// checkNameUnused returns an error if there is a user with that name, including users without a document.
+func (d *Directory) checkNameUnused(ctx context.Context, name string) error {
 	_, err := d.store.GetUser(ctx, client.UserQuery{Name: name})
 	if err == nil {
 		return alreadyExists("User", name)
@@ -49,7 +49,7 @@ func (d *Directory) unused(ctx context.Context, name string) error {
 func (d *Directory) SetSecret(ctx context.Context, name, secret string) error {
 	// That key has no limits, so the holder of a limited key of the same user must not learn its secret.
 	caller := callerIn(ctx)
-	hasLimitedKey := !caller.accessKey.covers(AccessKeyDetails{})
+	hasLimitedKey := !caller.accessKey.limitsKeptBy(AccessKeyDetails{})
 	if caller.User == name && hasLimitedKey {
 		return beyondAccessKey()
 	}
@@ -80,9 +80,11 @@ func createUser(c *call) (fields, error) {
 	return fields{{"User", u.shown(inFull)}}, nil
 }
 
+// getUser returns the user that the request names, or else the caller.
 func getUser(c *call) (fields, error) {
 	byRoot := c.Caller != nil && c.Caller.isRoot()
-	if byRoot && c.Form.Get("UserName") == "" { // root has no stored date of creation, so any recent time is shown
+	// Root is not a stored user and has no date of creation, so the time when the state was read stands in for it.
+	if byRoot && c.Form.Get("UserName") == "" {
 		shown := fields{{"Path", "/"}, {"UserId", c.Caller.ID}, {"Arn", c.Caller.ARN}, {"CreateDate", c.state.read}}
 		return fields{{"User", shown}}, nil
 	}
@@ -95,7 +97,7 @@ func getUser(c *call) (fields, error) {
 
 // Users returns all users by name, including those without a document.
 func (d *Directory) Users(ctx context.Context) ([]*Identity, error) {
-	s, err := d.State(ctx, 0)
+	s, err := d.State(ctx, anyVersion)
 	if err != nil {
 		return nil, err
 	}

@@ -26,6 +26,7 @@ type list []fields
 
 const timeFormat = "2006-01-02T15:04:05Z"
 
+// write writes the fields as XML elements. It omits empty values, because clients fail on empty elements.
 func (f fields) write(b *bytes.Buffer) {
 	for _, e := range f {
 		switch v := e.value.(type) {

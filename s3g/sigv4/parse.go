@@ -90,8 +90,9 @@ func ParseQueryAPI(r *http.Request, now time.Time, bodyHash string) (Auth, error
 	return parse(r, now, Auth{bodyHash: bodyHash})
 }
 
-// parse parses the signature. rules holds the fields that say which API the request is for.
-func parse(r *http.Request, now time.Time, rules Auth) (Auth, error) {
+// parse parses the signature in the Authorization header or in the query. The result of version 4 is built on base,
+// which has the hash of the body for requests to IAM and STS, and is empty for S3.
+func parse(r *http.Request, now time.Time, base Auth) (Auth, error) {
 	header := r.Header.Get("Authorization")
 	query := querySigned(r.URL.RawQuery)
 	switch {
@@ -100,13 +101,13 @@ func parse(r *http.Request, now time.Time, rules Auth) (Auth, error) {
 			header, "Only one auth mechanism allowed; only the X-Amz-Algorithm query parameter, "+
 				"Signature query string parameter or the Authorization header should be specified")
 	case query == QueryV4:
-		return parseQueryV4(r, now, rules)
+		return parseQueryV4(r, now, base)
 	case query == QueryV2:
 		return parseQueryV2(r, now)
 	case header == "":
 		return Auth{}, nil
 	}
-	return parseHeader(r, header, now, rules)
+	return parseHeader(r, header, now, base)
 }
 
 // querySigned finds the parameters of presigned URLs. It decodes only names with escapes, which
@@ -153,6 +154,7 @@ func malformed(format string, args ...any) error {
 	return s3err.AuthorizationHeaderMalformed.Withf("The authorization header is malformed; "+format, args...)
 }
 
+// parseHeaderV4 parses an Authorization header of version 4 into a. rest is the header after the name of the algorithm.
 func parseHeaderV4(r *http.Request, rest string, a Auth, now time.Time) (Auth, error) {
 	credential, err := a.parseComponents(rest)
 	if err != nil {
@@ -174,6 +176,7 @@ func parseHeaderV4(r *http.Request, rest string, a Auth, now time.Time) (Auth, e
 		return Auth{}, malformed("Invalid credential date %q. This date is not the same as X-Amz-Date: %q.",
 			a.Scope.Date, day)
 	}
+	// Requests to IAM and STS may omit the header, because the gateway has hashed their body itself.
 	if a.PayloadHash = cmp.Or(r.Header.Get("X-Amz-Content-Sha256"), a.bodyHash); a.PayloadHash == "" {
 		return Auth{}, s3err.InvalidRequest.With("Missing required header for this request: x-amz-content-sha256")
 	}

@@ -19,6 +19,8 @@ func badQueryCredential(format string, args ...any) error {
 	return badQuery("Error parsing the X-Amz-Credential parameter; "+format, args...)
 }
 
+// parseQueryV4 parses the signature of a presigned URL of version 4 into a. a.bodyHash is set only for requests to IAM
+// and STS, whose signature covers the real body.
 func parseQueryV4(r *http.Request, now time.Time, a Auth) (Auth, error) {
 	q := r.URL.Query()
 	for _, name := range [...]string{"X-Amz-Algorithm", "X-Amz-Credential", "X-Amz-Signature", "X-Amz-Date",

@@ -14,7 +14,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// parseHeaderV2 parses `AWS AKID:signature`.
+// parseHeaderV2 parses `AWS AKID:signature`. rest is the header after "AWS ".
 func parseHeaderV2(r *http.Request, header, rest string) (Auth, error) {
 	colon := strings.LastIndexByte(rest, ':') // the access key may have one too
 	key := rest[:max(colon, 0)]
@@ -92,10 +92,12 @@ func checkSignedV2(h http.Header) error {
 	return notSigned(missing)
 }
 
-// pathFormsV2 adds "/bucket/" to the forms of "/bucket", because botocore signs a slash that it does not send.
+// pathFormsV2 returns the spellings of the path that a client may have signed with version 2. For "/bucket" they
+// include "/bucket/", because botocore signs a slash that it does not send.
 func (a Auth) pathFormsV2(u *url.URL) []string {
 	forms := pathForms(u)
 	oneSegment := len(forms[0]) > 1 && strings.LastIndexByte(forms[0], '/') == 0
+	// If the bucket is in the host name, the only segment is a key.
 	if oneSegment && a.HostBucket == "" {
 		for _, form := range forms { // range does not see the appended forms
 			forms = append(forms, form+"/")
@@ -206,8 +208,9 @@ func SignsV2(selector string) bool {
 	return ok
 }
 
-// writeSubresources writes `?name=value&…`, decoded, so that an escape in a name cannot exclude
-// it from the signature. With keepEmpty, a parameter sent as `name=` keeps its equals sign.
+// writeSubresources writes the query parameters that version 2 signs, sorted, as `?name=value&…`. Names are decoded
+// first, so that "%61cl" cannot keep "acl" out of the signature. With keepEmpty, a parameter sent as `name=` keeps its
+// equals sign.
 func writeSubresources(b *strings.Builder, raw string, keepEmpty bool) {
 	var found []string
 	for pair := range strings.SplitSeq(raw, "&") {

@@ -60,7 +60,8 @@ func (a Auth) verifyV4(r *http.Request, secret string) error {
 			}
 		}
 	}
-	// AWS's SDK for Go signs "identity", which Cloudflare replaces. The gateway never compresses, whatever the value.
+	// AWS's SDK for Go signs "Accept-Encoding: identity", and Cloudflare replaces that value on the way. Trying the
+	// original value is harmless, because the gateway never compresses.
 	if a.signs("accept-encoding") && !slices.Equal(r.Header["Accept-Encoding"], []string{"identity"}) {
 		signed := r.Clone(r.Context())
 		signed.Header.Set("Accept-Encoding", "identity")
@@ -107,6 +108,7 @@ func (a Auth) checkSigned(r *http.Request) error {
 			continue
 		}
 		lower := strings.ToLower(name)
+		// The user of a presigned URL may add the hash of the body, unless the URL was signed for another hash.
 		if a.Kind == QueryV4 && lower == "x-amz-content-sha256" {
 			if a.PayloadHash == unsignedPayload || a.PayloadHash == r.Header.Get(name) {
 				continue // only makes the check of the body stricter

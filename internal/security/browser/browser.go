@@ -25,7 +25,9 @@ func Sends(h http.Header) bool { return h["Accept-Language"] != nil || h["Sec-Fe
 // if the browser does not name it. It returns "" for all other requests: those of programs and of people,
 // and those of pages from host, from this machine or from the local network.
 func Page(h http.Header, host string) string {
-	site := h.Get("Sec-Fetch-Site") // for plain HTTP, browsers only send it to this machine
+	// Over plain HTTP, browsers send this header only to localhost. Without it, Origin or Referer must show where the
+	// request comes from.
+	site := h.Get("Sec-Fetch-Site")
 	page := cmp.Or(h.Get("Origin"), h.Get("Referer"))
 	crossSite := site == "cross-site"
 	if site == "" {
@@ -44,8 +46,9 @@ func Page(h http.Header, host string) string {
 	return u.Scheme + "://" + u.Host
 }
 
-// RefuseHost returns why the request must be refused: a browser sent it for a host name that a website could
-// have, and that is neither in known nor below a domain in it. It returns "" for all other requests.
+// RefuseHost protects against DNS rebinding, in which a website points its own host name at this server. It returns the
+// reason for a refusal if a browser has sent the request for a public host name that is neither in known nor below a
+// domain in it. It returns "" for all other requests.
 func RefuseHost(h http.Header, host string, known []string) string {
 	name := hostname(host)
 	if _, err := netip.ParseAddr(name); err == nil {

@@ -20,15 +20,18 @@ func Trust() {
 	}))
 }
 
-// trust installs the bundled certificates as Go's fallback roots. On a system without its own list, it adds the
-// private certificates that are configured there, and forces Go to use the fallback.
+// trust installs the bundled certificates of the public authorities as Go's fallback roots, which Go uses if the system
+// has no certificates.
 func trust(systemHasList bool) {
 	roots := x509.NewCertPool()
+	// Without a list of public authorities, the system's pool has only what the operator has added, as with
+	// SSL_CERT_FILE. Both these and the bundled certificates must be trusted.
 	if !systemHasList {
 		if private, err := x509.SystemCertPool(); err == nil {
 			roots = private
 		}
-		// Unless it is forced, Go drops the fallback as soon as SSL_CERT_FILE names one private certificate.
+		// Go ignores the fallback as soon as that pool has one certificate, unless this option is set during
+		// SetFallbackRoots.
 		options := os.Getenv("GODEBUG")
 		_ = os.Setenv("GODEBUG", options+",x509usefallbackroots=1") // fails only for an invalid name
 		defer func() { _ = os.Setenv("GODEBUG", options) }()

@@ -64,7 +64,8 @@ func PublicGrants(grants []Grant) bool {
 // awsExec is the canonical id of the AWS service in aws-exec-read.
 const awsExec = "6aa5a366c34c1cbe25dc49211496e913e0351eb0e8c37aa3477e40942ec6b97c"
 
-// byGrant decides by ACL and ownership.
+// byGrant decides by ACL and ownership, for an action that the bucket policy does not allow. Callers who act for the
+// account, such as users and roles of IAM, own nothing themselves, and get no rights merely by signing.
 func (q *Question) byGrant(n need) Decision {
 	switch n {
 	case needSigned:
@@ -73,6 +74,7 @@ func (q *Question) byGrant(n need) Decision {
 		}
 		return allow("signed")
 	case needBucketOwner:
+		// This is the default for all actions without a rule of their own, including those of IAM.
 		if q.OwnAccessKeys && !q.actsForAccount() {
 			return allow("users may manage their own access keys")
 		}
@@ -84,6 +86,7 @@ func (q *Question) byGrant(n need) Decision {
 		}
 		return deny("not the owner of the bucket, and no policy allows it")
 	case needInitiator:
+		// For these actions, q.Object stands for the upload.
 		canOwn := q.Caller != "" && !q.actsForAccount()
 		matchesOwner := q.Object != nil && q.Object.Owner == q.Caller
 		beganUpload := canOwn && matchesOwner
@@ -112,7 +115,7 @@ func (q *Question) byOwnerOrACL(n need) Decision {
 		owns = q.ownsObject()
 		grants = q.Object.Grants
 	}
-	if owns && q.ownersOwn(n) {
+	if owns && q.ownerAlwaysMay(n) {
 		return allow("the caller owns the %s", what)
 	}
 	// Without an ACL in effect, the resource is private.
@@ -122,9 +125,9 @@ func (q *Question) byOwnerOrACL(n need) Decision {
 	return q.byACL(grants, n.permission(), what)
 }
 
-// ownersOwn reports whether owners have a right regardless of the ACL. These are the rights to read
+// ownerAlwaysMay reports whether owners have a right regardless of the ACL. These are the rights to read
 // and write the ACL, and to delete objects in their bucket.
-func (q *Question) ownersOwn(n need) bool {
+func (q *Question) ownerAlwaysMay(n need) bool {
 	switch n {
 	case needBucketReadACP, needBucketWriteACP, needObjectReadACP, needObjectWriteACP:
 		return true

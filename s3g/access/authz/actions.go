@@ -58,9 +58,9 @@ func WithVersion(action string) string {
 	return action
 }
 
-// known reports whether an action of a policy, in lower case and perhaps with wildcards, matches
+// actionTargets reports whether an action of a policy, in lower case and perhaps with wildcards, matches
 // any action on buckets and on objects.
-func known(action string) (buckets, objects bool) {
+func actionTargets(action string) (buckets, objects bool) {
 	p := wildcardPattern(action)
 	matches := func(name string) bool { return match(p.end, strings.ToLower(name)) }
 	return slices.ContainsFunc(bucketActions, matches), slices.ContainsFunc(objectActions, matches)

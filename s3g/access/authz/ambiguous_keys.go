@@ -25,14 +25,16 @@ type ambiguousKey struct {
 	isVariable bool
 }
 
-func (k ambiguousKey) isTag() bool { return stem(k.name) != k.name }
+func (k ambiguousKey) isTag() bool { return withoutTagName(k.name) != k.name }
 
 func (k ambiguousKey) isGroups() bool { return k.name == "jwt:groups" || k.name == "aws:groups" }
 
-// findAmbiguousKeys collects the condition keys and variables of the statement that can have several readings.
+// findAmbiguousKeys collects the statement's condition keys and variables whose value can be understood in several
+// ways: the claims of an identity provider, which may be unverified, and tags, whose names may differ only in case.
 func (s *statement) findAmbiguousKeys() {
 	add := func(k ambiguousKey) {
 		fromProvider := IsClaimKey(k.name) || k.isGroups()
+		// A tag as the key of a condition needs no entry, because holdsFor handles its several values.
 		tagInVariable := k.isVariable && k.isTag()
 		ambiguous := fromProvider || tagInVariable
 		if ambiguous && !slices.Contains(s.ambiguousKeys, k) {
@@ -51,7 +53,8 @@ func (s *statement) findAmbiguousKeys() {
 	}
 }
 
-// readings returns the values of the key in each of its readings, or nil if the key has only one reading in q.
+// readings returns the ways in which the condition key can be understood in q, each as a list of values. It returns nil
+// if the key is not ambiguous in q, or if the budget is used up.
 func (k ambiguousKey) readings(q *Question) [][]string {
 	if q.ConditionKeys == nil || !q.budget().spend(stepsPerValue) {
 		return nil
@@ -61,9 +64,11 @@ func (k ambiguousKey) readings(q *Question) [][]string {
 	case k.isTag() && len(values) > 1: // tags such as "team" and "Team": each value is a reading
 		return slices.Collect(slices.Chunk(values, 1))
 	case k.isTag(), len(values) != 1:
+		// A single tag is clear, and so is a claim that is absent or a real list.
 		return nil
 	case k.isVariable && !namesOneFolder(values[0]), slices.Contains(keys.Values(UnverifiedClaims), k.name):
-		// The claim may be another person's, or reach into their folder, so it is also read as absent.
+		// In home/${jwt:name}/*, the name "ann/private" would reach into ann's folder, and an unverified claim may be
+		// another person's. So the second reading is that the claim is absent.
 		return [][]string{values, nil}
 	case k.isGroups() && len(keys.Values(GroupsInText)) > 0:
 		// "a,b" is either one group, or also the groups a and b.
@@ -74,16 +79,17 @@ func (k ambiguousKey) readings(q *Question) [][]string {
 
 func namesOneFolder(value string) bool { return value != "" && !strings.Contains(value, "/") }
 
-// matchesReadings reports whether an Allow matches with each reading of ambiguousKeys[n], or a Deny with one.
+// matchesReadings evaluates the statement once for each possible set of values ("reading") of the condition key
+// ambiguousKeys[n]. To be safe, an Allow matches only if it does with all readings, and a Deny if it does with any.
 func (s *statement) matchesReadings(q *Question, n int, readings [][]string) bool {
 	// The copy of the question gets one reading at a time. The copy of the statement recurses into the later keys.
-	one := *q
-	rest := *s
-	one.Budget = q.budget()
-	rest.ambiguousKeys = s.ambiguousKeys[n+1:]
+	withReading := *q
+	withLaterKeys := *s
+	withReading.Budget = q.budget()
+	withLaterKeys.ambiguousKeys = s.ambiguousKeys[n+1:]
 	for _, values := range readings {
-		one.ConditionKeys = changedKeys{q.ConditionKeys, s.ambiguousKeys[n].name, values}
-		matches, _ := rest.matches(&one)
+		withReading.ConditionKeys = changedKeys{q.ConditionKeys, s.ambiguousKeys[n].name, values}
+		matches, _ := withLaterKeys.matches(&withReading)
 		if s.allow && !matches {
 			return false
 		}

@@ -31,11 +31,13 @@ func (q *Question) budget() *Budget {
 	return q.Budget
 }
 
-// within returns the result of decide, or a denial if statements were skipped because the budget is used up.
-func (q *Question) within(decide func() Decision) Decision {
+// withinBudget returns the result of decide, or a denial if statements were skipped because the budget is used up.
+func (q *Question) withinBudget(decide func() Decision) Decision {
 	b := q.budget()
 	if !b.usedUp() {
-		b.spent -= stepsPerDecision // each decision adds to the budget, so that requests for many keys have more
+		// Each decision gets a credit of steps, so that a request with many decisions, such as DeleteObjects, has a
+		// larger budget.
+		b.spent -= stepsPerDecision
 		if d := decide(); !b.usedUp() {
 			return d
 		}
@@ -43,14 +45,15 @@ func (q *Question) within(decide func() Decision) Decision {
 	return deny("the patterns and conditions of the policies are too much work for this request")
 }
 
-// searchSteps returns the work of matching an expanded pattern. It is 0 for one that is only compared with the
-// start and the end of s, because the size of policies limits that.
+// searchSteps estimates the work of matching the expanded pattern p against s, in steps of about a nanosecond.
 func searchSteps(p, s string) int {
 	switch {
 	case strings.Count(p, star) < 2:
+		// With at most one *, only the start and the end of s are compared, and the size of policies limits that work.
 		return 0
 	case strings.Contains(p, question):
-		// For each character, cutThrough works on a bit set that grows with the pattern.
+		// The first factor counts the characters. The second is the cost of each: cutThrough shifts a bit set as long
+		// as p.
 		return (stepsPerValue + len(p) + len(s)) * (stepsPerMark + len(p)/stepsPerMark)
 	}
 	return stepsPerValue + len(p) + len(s)
@@ -64,7 +67,8 @@ func (q *Question) test(op operator, p, v string) bool {
 	return q.budget().spend(stepsPerValue+len(v)+searchSteps(p, v)) && op.test(p, v)
 }
 
-// expand is pattern.expanded within the budget.
+// expand returns the pattern with its variables replaced, and charges the work to the budget. It returns false if a
+// variable has no value, or if the budget is used up.
 func (q *Question) expand(p *pattern) (string, bool) {
 	if len(p.vars) == 0 {
 		return p.end, true

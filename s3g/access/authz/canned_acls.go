@@ -18,21 +18,21 @@ var cannedACLs = map[string][]Grant{
 
 const bucketOwner = "bucket-owner"
 
-// Canned returns the grants of a canned ACL. owner and inBucketOf are canonical ids, the latter
-// "" for the ACL of a bucket. There is no separate grant for the owner of the bucket who also
-// owns the object.
-func Canned(name, owner, inBucketOf string) ([]Grant, bool) {
+// Canned returns the grants of a canned ACL, and false if the name is unknown. owner and bucketOwnerID are canonical
+// ids. The latter is "" for the ACL of a bucket.
+func Canned(name, owner, bucketOwnerID string) ([]Grant, bool) {
 	more, ok := cannedACLs[name]
 	if !ok {
 		return nil, false
 	}
 	grants := []Grant{{ID: owner, Permission: FullControl}}
 	for _, g := range more {
+		// The table has a placeholder for the bucket's owner, who needs no second grant if it also owns the resource.
 		if g.ID == bucketOwner {
-			if inBucketOf == "" || inBucketOf == owner {
+			if bucketOwnerID == "" || bucketOwnerID == owner {
 				continue
 			}
-			g.ID = inBucketOf
+			g.ID = bucketOwnerID
 		}
 		grants = append(grants, g)
 	}

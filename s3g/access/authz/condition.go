@@ -73,22 +73,23 @@ var negations = map[string]string{
 	"ArnNotEquals": "ArnEquals", "ArnNotLike": "ArnLike",
 }
 
-// parseConditions reads the value of Condition.
+// parseConditions reads the value of Condition, which has the form {OPERATOR: {KEY: VALUES}}. Each key becomes one
+// condition.
 func parseConditions(n *node, l language, variables bool) ([]condition, error) {
-	if n.kind != '{' {
+	if n.kind != jsonObject {
 		return nil, malformed("Invalid policy syntax.")
 	}
 	var all []condition
 	for _, f := range n.fields {
-		proto, ok := parseOperator(f.name)
+		withOperator, ok := parseOperator(f.name)
 		if !ok {
 			return nil, malformed("Invalid Condition type : %s", f.name)
 		}
-		if f.value.kind != '{' {
+		if f.value.kind != jsonObject {
 			return nil, malformed("Invalid policy syntax.")
 		}
 		for _, kv := range f.value.fields {
-			c := proto
+			c := withOperator
 			err := c.read(&kv, l, variables)
 			if err == nil && l.minio {
 				err = c.asOnMinIO(f.name, kv.name)
@@ -163,15 +164,20 @@ func (c *condition) holds(q *Question, allow bool) bool {
 // applies then, and every such Deny does.
 const UnknownAddress = "unknown"
 
-// holdsFor reports whether the condition is met if its key has these values. allow is the effect of the statement.
+// holdsFor reports whether the condition is met if its key has these values in the request. allow is true if the
+// condition belongs to an Allow, and false for a Deny.
 func (c *condition) holdsFor(values []string, q *Question, allow bool) bool {
+	// On MinIO, keys such as aws:referer are empty instead of absent.
 	if len(values) == 0 && c.neverAbsent {
 		values = []string{""}
 	}
 	switch {
 	case c.key == "aws:sourceip" && slices.Contains(values, UnknownAddress):
+		// The client may be anywhere, so no Allow on addresses applies, and every such Deny does.
 		return !allow
-	case len(values) > 1 && stem(c.key) != c.key: // several tags have this name: an Allow needs all, and a Deny one
+	case len(values) > 1 && withoutTagName(c.key) != c.key:
+		// The key names a tag, and there are several, such as "team" and "Team". An Allow must hold for all of them,
+		// and a Deny for one.
 		holds := func(v string) bool { return c.holdsFor([]string{v}, q, allow) }
 		if allow {
 			return trueForAll(values, holds)
@@ -211,19 +217,20 @@ func (c *condition) null(absent bool) bool {
 	})
 }
 
-// accepts reports whether a value of the request matches one of those in the policy. For a negated
-// operator, it reports whether the value matches none of them. A variable without a value in the
-// request could match anything, so a negated operator then allows nothing.
+// accepts reports whether the request's value v matches one of the condition's values or, for a negated operator, none
+// of them. allow is true if the condition belongs to an Allow, and false for a Deny.
 func (c *condition) accepts(v string, q *Question, allow bool) bool {
-	unknown := false
+	hasUnsetVariable := false
 	for i := range c.values {
-		p, ok := q.expand(&c.values[i])
-		if ok && q.test(c.op, p, v) {
+		p, isExpanded := q.expand(&c.values[i])
+		if isExpanded && q.test(c.op, p, v) {
 			return !c.negated
 		}
-		unknown = unknown || !ok
+		hasUnsetVariable = hasUnsetVariable || !isExpanded
 	}
-	if allow && unknown {
+	// Nothing has matched, which meets a negated operator. But a variable without a value in this request might have
+	// matched, so an Allow must not rely on the mismatch.
+	if allow && hasUnsetVariable {
 		return false
 	}
 	return c.negated

@@ -112,25 +112,28 @@ func (q *Question) Decide() Decision {
 	if q.Action == ReadHistory || q.Action == Undo {
 		q.Bucket.Policy = nil // otherwise everyone who may write a bucket policy could take these rights
 	}
-	d := q.within(q.decide)
+	d := q.withinBudget(q.decide)
 	if !d.Allowed && q.OrAlias != "" { // MinIO accepts either of two actions
 		other := *q
 		other.Alias = q.OrAlias
-		if second := other.within(other.decide); second.Allowed {
+		if second := other.withinBudget(other.decide); second.Allowed {
 			return second
 		}
 	}
 	return d
 }
 
-// decide applies the rules of Decide to one action on the present state of a bucket.
+// decide applies the rules of Decide to one action on the present state of a bucket. Denials come first. Then the
+// bucket policy, an ACL, ownership or an identity policy must allow the action, within limits such as a permissions
+// boundary.
 func (q *Question) decide() Decision {
 	if by, s := q.Principal.denial(q); s != nil {
 		return deny("%s of policy %s denies it", s.name(), by)
 	}
+	// This comes before the bucket policy is read, so that the policy cannot lock out the owner.
 	rootOrOwner := q.isRoot() || q.ownsBucket()
-	if rootOrOwner && ofPolicy(q.Action) {
-		return q.Principal.limit(q, notNamed, allow("the bucket's owner may always manage its policy"))
+	if rootOrOwner && managesBucketPolicy(q.Action) {
+		return q.Principal.applyLimits(q, notNamed, allow("the bucket's owner may always manage its policy"))
 	}
 	setsFirstACL := q.Action == "s3:PutObjectAcl" && q.writesObject()
 	s, how := q.Bucket.Policy.find(q)
@@ -138,22 +141,24 @@ func (q *Question) decide() Decision {
 	case s != nil && !s.allow:
 		return deny("policy %s denies it", s.name())
 	case setsFirstACL && !q.Shares:
+		// Many clients send a private ACL with every upload, so that needs no Allow.
 		return allow("the ACL of the new object shares nothing")
 	case q.isRoot():
-		return q.Principal.limit(q, notNamed, allow("the root credentials"))
+		return q.Principal.applyLimits(q, notNamed, allow("the root credentials"))
 	case how == accountNamed: // an Allow for the whole account leaves the decision to the identity policies
 		s = nil
 	}
 	d, byPolicy := q.byResource(s)
+	// Only here does the naming matter: a bucket policy that names the caller itself overrides ordinary limits.
 	if byPolicy {
-		return q.Principal.limit(q, how, d)
+		return q.Principal.applyLimits(q, how, d)
 	}
 	if !d.Allowed {
 		if byIdentity, ok := q.Principal.allowed(q); ok {
 			d = byIdentity
 		}
 	}
-	return q.Principal.limit(q, notNamed, d)
+	return q.Principal.applyLimits(q, notNamed, d)
 }
 
 // byResource decides by the bucket policy, the ACLs, and the owners of the bucket and the object. s
@@ -161,11 +166,13 @@ func (q *Question) decide() Decision {
 // decided.
 func (q *Question) byResource(s *statement) (d Decision, byPolicy bool) {
 	n := needs[q.Action]
+	// The Allow of a public policy does not count if the bucket has RestrictPublicBuckets.
 	policyConsents := s != nil && !q.restricted()
 	switch {
 	case n == needSigned && q.Caller == "":
 		return deny("anonymous"), false
 	case !policyConsents && q.needsConsent():
+		// In another user's bucket, only the bucket policy can let a caller tag or share an object.
 		return deny("the bucket belongs to another user, and no policy allows it"), false
 	case s == nil:
 		return q.byGrant(n), false
@@ -174,6 +181,7 @@ func (q *Question) byResource(s *statement) (d Decision, byPolicy bool) {
 	if reason == "" {
 		return allow("policy %s allows it", s.name()), true
 	}
+	// The Allow has no effect, but an ACL or ownership may still be enough.
 	if d := q.byGrant(n); d.Allowed {
 		return d, false
 	}
@@ -196,17 +204,15 @@ func (q *Question) whyAllowIgnored(n need) string {
 // restricted reports whether the policy grants the caller nothing because it is public and
 // the bucket restricts public policies to its owner.
 func (q *Question) restricted() bool {
-	if !q.Bucket.RestrictPublicBuckets || q.ofOwner() {
+	if !q.Bucket.RestrictPublicBuckets || q.inOwnOrAccountBucket() {
 		return false
 	}
 	return q.Bucket.Policy.Public()
 }
 
-// needsConsent reports whether the policy of the bucket must allow the action in addition
-// to any right to the object. In another user's bucket this holds for tags, which policies
-// and lifecycle rules depend on, and for ACLs that share the object: the right to write
-// objects does not include the right to publish them. An ACL that lets everyone write is consent
-// for anonymous uploads, as in the forms of web pages.
+// needsConsent reports whether only the bucket policy can allow the action, even if the caller owns the object. In
+// another user's bucket, this holds for changing tags, on which policies and lifecycle rules depend, and for an ACL
+// that shares the object: the right to write objects does not include the right to publish them.
 func (q *Question) needsConsent() bool {
 	switch q.Action {
 	case "s3:PutObjectAcl", "s3:PutObjectVersionAcl":
@@ -214,23 +220,25 @@ func (q *Question) needsConsent() bool {
 			return false
 		}
 	case "s3:PutObjectTagging", "s3:PutObjectVersionTagging", "s3:DeleteObjectTagging", "s3:DeleteObjectVersionTagging":
-		// For any change of tags, the owners decide below.
+		// Every change of tags goes on to the checks below.
 	default:
 		return false
 	}
+	// A bucket ACL that lets everyone write counts as consent for anonymous uploads, as from forms of web pages.
 	anonymousUpload := q.Object.New && q.Caller == ""
 	if anonymousUpload && q.Bucket.everyoneMayWrite() {
 		return false
 	}
-	if q.ofOwner() {
+	if q.inOwnOrAccountBucket() {
 		return false
 	}
+	// On an existing object of the bucket's owner, any right of the caller comes from that owner anyway.
 	return q.Object.New || q.objectOwner() != q.Bucket.Owner
 }
 
-// ofPolicy reports whether the action manages the policy. Owners cannot lock themselves out of
+// managesBucketPolicy reports whether the action manages the policy. Owners cannot lock themselves out of
 // these actions.
-func ofPolicy(action string) bool {
+func managesBucketPolicy(action string) bool {
 	switch action {
 	case "s3:GetBucketPolicy", "s3:PutBucketPolicy", "s3:DeleteBucketPolicy":
 		return true
@@ -244,10 +252,10 @@ func (q *Question) isRoot() bool { return q.Principal != nil && q.Principal.Root
 // that policies and ACLs grant, and the account owns what they create.
 func (q *Question) actsForAccount() bool { return q.Caller == identity.Account }
 
-// ofOwner reports whether the bucket belongs to the caller or to the caller's account.
-func (q *Question) ofOwner() bool { return q.Caller != "" && q.Caller == q.Bucket.Owner }
+// inOwnOrAccountBucket reports whether the bucket belongs to the caller or to the caller's account.
+func (q *Question) inOwnOrAccountBucket() bool { return q.Caller != "" && q.Caller == q.Bucket.Owner }
 
-func (q *Question) ownsBucket() bool { return q.ofOwner() && !q.actsForAccount() }
+func (q *Question) ownsBucket() bool { return q.inOwnOrAccountBucket() && !q.actsForAccount() }
 
 func (q *Question) ownsObject() bool {
 	if q.actsForAccount() {

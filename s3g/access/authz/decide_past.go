@@ -22,10 +22,9 @@ type Past struct {
 	BeforeCaller func() bool
 }
 
-// decidePast decides on reading a bucket as it was. The caller needs ReadHistory, and the right to the present.
-//
-// Buckets have a past without being asked, so nothing that was written for the public applies to it. Neither do
-// the grants of an object to other users, because they can no longer be revoked.
+// decidePast decides on reading a bucket as it was earlier. The caller needs ReadHistory, and the right to the same
+// action on the present bucket. Public rights do not count, because a bucket keeps its history without the owner asking
+// for it. Neither do the grants of an old object to other users, because they can no longer be revoked.
 func (q *Question) decidePast() Decision {
 	if q.Caller == "" {
 		return deny("anonymous callers cannot read the history of a bucket")
@@ -52,12 +51,14 @@ func (q *Question) decidePast() Decision {
 		return deny("a policy denies it for %s", q.Past.Folder)
 	}
 	if len(q.ConditionKeys.Values("jwt:sub")) > 0 { // a session of single sign-on
+		// The right must also hold without claims such as the email address, which can pass to another person.
 		present.ConditionKeys = withoutReusableClaims(q.ConditionKeys)
 		if !present.decideWithHistory().Allowed {
 			return deny("the right depends on a claim that another person may have had at that time")
 		}
 	}
-	// A name can be given again, so a right that comes from the name does not reach back before its bearer.
+	// A new user "ann" must not read what an earlier "ann" kept in home/${aws:username}/. So if the right disappears
+	// without the user name, it holds only for the time since the caller was created.
 	present.ConditionKeys = changedKeys{q.ConditionKeys, "aws:username", nil}
 	if !present.decideWithHistory().Allowed && q.Past.BeforeCaller() {
 		return deny("the right depends on the name of the user, who did not exist at that time")
@@ -91,7 +92,8 @@ func (q Question) decideWithHistory() Decision {
 	return d
 }
 
-// ofVersions returns the same question about older versions.
+// ofVersions returns the same question about older versions: s3:GetObjectVersion for s3:GetObject, or
+// s3:ListBucketVersions if the question is not about an object.
 func (q Question) ofVersions() *Question {
 	action := WithVersion(q.Action)
 	if q.Object == nil {
@@ -101,6 +103,7 @@ func (q Question) ofVersions() *Question {
 		action = "s3:GetObjectVersion"
 	}
 	q.Action = action
+	// Without the alias, statements in MinIO's language would be asked about the action on the current version.
 	q.Alias = action
 	// These were cached for the old action and key.
 	q.action = ""

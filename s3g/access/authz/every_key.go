@@ -15,7 +15,8 @@ const AnyKey = "*"
 
 // differsByObject reports whether the value of a condition key depends on the object, or on the part that is listed.
 func differsByObject(key string) bool {
-	return slices.Contains([]string{existingTag, "s3:versionid", "s3:prefix", "s3:delimiter", "s3:max-keys"}, stem(key))
+	differing := []string{existingTag, "s3:versionid", "s3:prefix", "s3:delimiter", "s3:max-keys"}
+	return slices.Contains(differing, withoutTagName(key))
 }
 
 func (p pattern) differsByObject() bool {
@@ -28,11 +29,13 @@ func (c condition) differsByObject() bool {
 	return keyDiffers || slices.ContainsFunc(c.values, pattern.differsByObject)
 }
 
-// forEveryKey returns the statement without the elements that differ by object, or nil if it is an Allow with some.
+// forEveryKey adapts the statement to a question about all objects of a bucket at once. It drops the conditions and
+// resources whose values differ by object, such as those with tags. It returns nil for an Allow that has any of them.
 func (s statement) forEveryKey() *statement {
 	conditions := slices.DeleteFunc(slices.Clone(s.conditions), condition.differsByObject)
 	resources := s.resources
 	if slices.ContainsFunc(resources, pattern.differsByObject) {
+		// A statement without resources covers every resource.
 		resources = nil
 	}
 	// Without these elements the statement applies to more objects, which is safe only for a Deny.
@@ -45,10 +48,13 @@ func (s statement) forEveryKey() *statement {
 	return &s
 }
 
-// matchesResource reports whether one of the statement's expanded patterns matches the resource of q.
+// matchesResource reports whether the statement's expanded pattern p matches a resource. Two kinds of questions are
+// about many keys, and have a resource that ends with AnyKey: q.EveryKey asks whether all keys are allowed, and
+// q.someRequest whether at least one is.
 func (s *statement) matchesResource(q *Question, p, resource string) bool {
 	if q.someRequest && q.Bucket.Name == AnyKey {
-		resource = strings.TrimSuffix(resource, "/") // of MinIO's language
+		// MinIO's language spells "any bucket" as "*/", which would hide the final AnyKey.
+		resource = strings.TrimSuffix(resource, "/")
 	}
 	folder, isAny := strings.CutSuffix(resource, AnyKey)
 	aboutManyKeys := q.EveryKey || q.someRequest
@@ -60,6 +66,7 @@ func (s *statement) matchesResource(q *Question, p, resource string) bool {
 	matchHelps := s.allow != s.notResource
 	mustMatchAllKeys := matchHelps == q.EveryKey
 	if mustMatchAllKeys {
+		// A pattern that matches the folder and ends with * also matches everything below the folder.
 		return strings.HasSuffix(p, star) && q.match(p, folder)
 	}
 	return mayMatchBelow(p, folder)

@@ -74,17 +74,20 @@ func (p *Principal) allowed(q *Question) (d Decision, ok bool) {
 	return d, false
 }
 
-// limit returns d, or a denial if a limit of the principal does not allow the action. how is how the policy
-// of the resource that allows it names the caller; notNamed if something else allows it.
-func (p *Principal) limit(q *Question, how naming, d Decision) Decision {
+// applyLimits returns d, or a denial if a permissions boundary or the policy of a session or an access key does not
+// allow the action. If a bucket policy or a trust policy has allowed the action, how says how that policy names the
+// caller. Otherwise how is notNamed.
+func (p *Principal) applyLimits(q *Question, how naming, d Decision) Decision {
 	if p == nil || !d.Allowed {
 		return d
 	}
 	allows := func(a Attached) bool {
-		if q.Action == "s3:DeleteObjectVersion" { // in a limit, MinIO needs this action besides s3:DeleteObject
-			own := *q
-			own.Alias = q.Action
-			return a.allows(q) && a.allows(&own)
+		// Statements in MinIO's language are normally asked about s3:DeleteObject instead. In a limit, MinIO requires
+		// both actions, so the alias makes a second question keep the original name.
+		if q.Action == "s3:DeleteObjectVersion" {
+			underVersionName := *q
+			underVersionName.Alias = q.Action
+			return a.allows(q) && a.allows(&underVersionName)
 		}
 		return a.allows(q)
 	}

@@ -28,8 +28,8 @@ var narrowing = []string{
 	"s3:x-amz-server-side-encryption-aws-kms-key-id", "s3:dataaccesspointarn", "s3:dataaccesspointaccount",
 }
 
-// narrows reports whether the condition makes a statement non-public: it limits the callers to small networks, or a
-// narrowing key to fixed values.
+// narrows reports whether the condition makes a statement non-public, by AWS's definition: it limits aws:SourceIp to
+// small networks, or a key such as aws:userid to fixed values.
 func (c condition) narrows() bool {
 	if !c.requiresMatch() || len(c.values) == 0 {
 		return false

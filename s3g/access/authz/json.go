@@ -14,11 +14,21 @@ import (
 // maxDepth limits the nesting of a policy. The conditions of a statement need six levels.
 const maxDepth = 16
 
+// The kinds of nodes. Objects and arrays have their opening bracket.
+const (
+	jsonObject = '{'
+	jsonArray  = '['
+	jsonString = 's'
+	jsonNumber = 'n'
+	jsonBool   = 'b'
+	jsonNull   = '0'
+)
+
 // node is a JSON value: an object has fields in order, an array has fields without names, everything else
 // has text. Structs with encoding/json would silently use the last of several fields with the same name, in
 // any case.
 type node struct {
-	kind   byte // '{', '[', 's'tring, 'n'umber, 'b'ool, '0' null
+	kind   byte // jsonObject, jsonArray and so on
 	fields []field
 	text   string
 	// A string is between these offsets, after white space and a separator.
@@ -49,8 +59,10 @@ func parseJSON(text []byte) (node, error) {
 	return n, nil
 }
 
+// readNode reads the next JSON value. For a string it records the offsets in the text, so that RenamePrincipals can
+// replace the string.
 func readNode(d *json.Decoder, depth int) (node, error) {
-	after := int(d.InputOffset())
+	previousEnd := int(d.InputOffset())
 	t, err := d.Token()
 	if err != nil {
 		return node{}, err
@@ -62,13 +74,13 @@ func readNode(d *json.Decoder, depth int) (node, error) {
 		}
 		return readFields(d, byte(t), depth+1)
 	case string:
-		return node{kind: 's', text: t, after: after, end: int(d.InputOffset())}, nil
+		return node{kind: jsonString, text: t, after: previousEnd, end: int(d.InputOffset())}, nil
 	case json.Number:
-		return node{kind: 'n', text: t.String()}, nil
+		return node{kind: jsonNumber, text: t.String()}, nil
 	case bool:
-		return node{kind: 'b', text: fmt.Sprint(t)}, nil
+		return node{kind: jsonBool, text: fmt.Sprint(t)}, nil
 	}
-	return node{kind: '0'}, nil
+	return node{kind: jsonNull}, nil
 }
 
 // readFields reads the rest of an object or an array.
@@ -76,7 +88,7 @@ func readFields(d *json.Decoder, kind byte, depth int) (node, error) {
 	n := node{kind: kind}
 	for d.More() {
 		name := ""
-		if kind == '{' {
+		if kind == jsonObject {
 			t, err := d.Token()
 			if err != nil {
 				return node{}, err
@@ -108,7 +120,7 @@ func (n *node) get(name string) *node {
 
 // strings returns a string or a list of strings.
 func (n *node) strings() ([]string, bool) {
-	if n.kind == '[' && len(n.fields) == 0 {
+	if n.kind == jsonArray && len(n.fields) == 0 {
 		return nil, false
 	}
 	return n.texts("s")
@@ -121,7 +133,7 @@ func (n *node) scalars() ([]string, bool) { return n.texts("snb") }
 // each: "sn" accepts strings and numbers.
 func (n *node) texts(kinds string) ([]string, bool) {
 	items := n.fields
-	if n.kind != '[' {
+	if n.kind != jsonArray {
 		items = []field{{value: *n}}
 	}
 	out := make([]string, len(items))

@@ -53,8 +53,8 @@ var claimKeys = []string{
 // IsClaimKey reports whether policies can use a claim of single sign-on under that name, such as jwt:email.
 func IsClaimKey(key string) bool { return slices.Contains(claimKeys, key) }
 
-// stem returns a condition key without the key of a tag.
-func stem(key string) string {
+// withoutTagName returns a condition key without the key of a tag.
+func withoutTagName(key string) string {
 	if i := strings.IndexByte(key, '/'); i >= 0 && i < len(key)-1 {
 		return key[:i+1]
 	}
@@ -64,7 +64,7 @@ func stem(key string) string {
 // knownKey reports whether a bucket policy can have a condition on the key. AWS often adds global keys
 // (aws:), and accepts unknown ones.
 func knownKey(key string) bool {
-	ok := slices.Contains(s3Keys, stem(key)) || slices.Contains(absentS3Keys, stem(key))
+	ok := slices.Contains(s3Keys, withoutTagName(key)) || slices.Contains(absentS3Keys, withoutTagName(key))
 	ofS3 := ok && !strings.HasSuffix(key, "/") // the name of a tag must follow the slash
 	return ofS3 || strings.HasPrefix(key, "aws:")
 }
@@ -82,7 +82,7 @@ func (p *Policy) CheckDenials() error {
 			return malformed("The resource %s names nothing, so the Deny would have no effect", bucketARN)
 		}
 		for _, c := range s.conditions {
-			if s.available(stem(c.key)) {
+			if s.available(withoutTagName(c.key)) {
 				continue
 			}
 			holdsWithoutKey := c.holds(&Question{ConditionKeys: noKeys{}}, s.allow) // such as StringNotEquals
@@ -110,18 +110,19 @@ type noKeys struct{}
 // Values implements ConditionKeys.
 func (noKeys) Values(string) []string { return nil }
 
-// available reports whether a request that the statement is about can have the key. Keys of other services,
-// such as identity providers, are always available.
+// available reports whether the condition key can have a value in some request that the statement covers. Keys of other
+// services, such as identity providers, are always available.
 func (s *statement) available(key string) bool {
 	service, _, _ := strings.Cut(key, ":")
 	onlyS3Actions := !s.notAction && trueForAll(s.actions, func(a string) bool { return strings.HasPrefix(a, "s3:") })
 	inBucketPolicy := !s.wholeARN
-	ofS3 := inBucketPolicy || onlyS3Actions
+	coversOnlyS3 := inBucketPolicy || onlyS3Actions
 	switch service {
 	case "jwt":
 		return IsClaimKey(key)
 	case "aws", "iam", "sts", "s3":
-		if key == "s3:existingobjecttag/" { // as on AWS, writing and deleting an object does not depend on its tags
+		// The tags are known only to actions that look up the object. As on AWS, writing and deleting do not.
+		if key == "s3:existingobjecttag/" {
 			return slices.ContainsFunc(objectActions, func(action string) bool {
 				return NeedsObject(action) && s.coversAction(&Question{Action: action})
 			})
@@ -129,7 +130,7 @@ func (s *statement) available(key string) bool {
 		if slices.Contains(s3Keys, key) || slices.Contains(globalKeys, key) {
 			return true
 		}
-		return !ofS3 && slices.Contains(iamKeys, key)
+		return !coversOnlyS3 && slices.Contains(iamKeys, key)
 	}
 	return true
 }

@@ -46,7 +46,7 @@ type set []string
 func (s *set) UnmarshalJSON(text []byte) error {
 	n, err := parseJSON(text)
 	values, ok := n.scalars()
-	valid := ok || n.kind == '0' // null is the empty set
+	valid := ok || n.kind == jsonNull // null is the empty set
 	if err != nil || !valid {
 		return fmt.Errorf("%s is not a list of texts", text)
 	}
@@ -76,8 +76,8 @@ func readMinIO(document []byte) (*minioPolicy, error) {
 	return p, nil
 }
 
-// FromMinIO checks a policy for users that is meant as on MinIO, and returns the text to store. That is the same for
-// every order in which MinIO writes lists. The error is a *Malformed.
+// FromMinIO checks an identity policy in MinIO's language, and returns the text to store. The lists in that text are
+// sorted, because MinIO writes them in any order. The error is a *Malformed.
 func FromMinIO(document []byte) (string, error) {
 	p, err := readMinIO(document)
 	if err != nil {
@@ -86,8 +86,8 @@ func FromMinIO(document []byte) (string, error) {
 	for i := range p.Statement {
 		s := &p.Statement[i]
 		s.Principal = nil // MinIO ignores it
-		// MinIO ignores the resources of the action "*". The user of one bucket must not become an administrator, here
-		// or where the policy is exported to.
+		// MinIO ignores the resources of the action "*", so an Allow of "*" on one bucket would make its user an
+		// administrator, here or in a MinIO that imports the policy. Such an Allow is narrowed to the actions of S3.
 		everywhere := slices.Contains(s.Resource, "*") || slices.Contains(s.Resource, bucketARN+"*")
 		allowsEverything := s.Effect == "Allow" && slices.Contains(s.Action, "*")
 		if allowsEverything && !everywhere {

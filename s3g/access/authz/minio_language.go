@@ -23,8 +23,9 @@ var ofVersions = map[string]string{
 	"s3:DeleteObjectVersionTagging": "s3:DeleteObjectTagging",
 }
 
-// lacking maps the actions that MinIO does not have to the action on the bucket that gives the same power there.
-var lacking = map[string]string{
+// minioSubstitutes maps the actions that MinIO does not have to the action on the bucket that gives the same power
+// there.
+var minioSubstitutes = map[string]string{
 	"s3:GetBucketAcl": getPolicy, "s3:GetObjectAcl": getPolicy, "s3:GetObjectVersionAcl": getPolicy,
 	"s3:PutBucketAcl": putPolicy, "s3:PutObjectAcl": putPolicy, "s3:PutObjectVersionAcl": putPolicy,
 	"s3:GetBucketPublicAccessBlock": getPolicy, "s3:PutBucketPublicAccessBlock": putPolicy,
@@ -49,7 +50,7 @@ var userManagement = []string{
 
 // onMinIO returns the action and the key that MinIO would ask about.
 func (q *Question) onMinIO() (action, key string) {
-	if name := lacking[q.Action]; name != "" && q.Alias == "" {
+	if name := minioSubstitutes[q.Action]; name != "" && q.Alias == "" {
 		return name, ""
 	}
 	return cmp.Or(q.Alias, ofVersions[q.Action], q.Action), q.Key
@@ -61,10 +62,12 @@ func (s *statement) appliesOnMinIO(q *Question) bool {
 	case s.principals != nil && q.Caller != "": // a bucket policy is for anonymous callers only
 		return false
 	case s.allow && q.NotOnMinIO:
+		// MinIO refuses this request whatever its policies say.
 		return false
 	case !strings.HasPrefix(q.Action, "s3:"):
 		return s.administersOnMinIO(q)
 	}
+	// MinIO may ask for another action than AWS, such as s3:GetBucketPolicy for s3:GetObjectAcl.
 	action, key := q.onMinIO()
 	// On MinIO, s3:GetObjectVersion includes s3:GetObject.
 	implied := action == "s3:GetObject" && slices.Contains(s.actions, "s3:getobjectversion")
@@ -73,36 +76,44 @@ func (s *statement) appliesOnMinIO(q *Question) bool {
 	if coversAction && s.coversPath(q, q.Bucket.Name, key) {
 		return true
 	}
-	return s.namesOwnAction(q) && s.coversPath(q, q.Bucket.Name, q.Key)
+	// The statement may also use AWS's name of the action.
+	return s.appliesByAWSName(q) && s.coversPath(q, q.Bucket.Name, q.Key)
 }
 
-// namesOwnAction reports whether the statement applies under AWS's name of the action. Who writes that name into a
-// Deny means it. An Allow has to spell out an action that MinIO lacks.
-func (s *statement) namesOwnAction(q *Question) bool {
+// appliesByAWSName reports whether a statement in MinIO's language applies under AWS's name of the action, although
+// MinIO would ask for another name. A Deny that lists AWS's name is meant to apply. An Allow counts only if MinIO lacks
+// the action and the statement lists it without wildcards.
+func (s *statement) appliesByAWSName(q *Question) bool {
 	switch {
 	case s.notAction && s.allow:
 		return false
 	case s.notAction: // MinIO looks for a Deny under AWS's name only for this one action
 		return q.Action == "s3:DeleteObjectVersion" && !s.hasAction(q)
 	case s.allow:
-		return lacking[q.Action] != "" && slices.Contains(s.actions, strings.ToLower(q.Action))
+		return minioSubstitutes[q.Action] != "" && slices.Contains(s.actions, strings.ToLower(q.Action))
 	}
+	// With an alias, MinIO asks only for the alias, such as s3:PutObject for the tags of an upload. But the alias
+	// s3:ListBucket must not be a way around a Deny of s3:ListBucketVersions.
 	deniableByAWSName := q.Alias == "" || q.Action == "s3:ListBucketVersions"
 	return deniableByAWSName && s.hasAction(q)
 }
 
-// coversPath is coversResource for MinIO. In the policies of users a bucket is also "bucket/", so "bucket/*" includes
-// it. A request without a bucket is about "/".
+// coversPath reports whether the statement's resources cover a bucket and a key, by MinIO's rules. Both can be empty.
 func (s *statement) coversPath(q *Question, bucket, key string) bool {
 	path := bucket + "/" + key
 	switch {
 	case s.wholeARN:
+		// In an identity policy, the bucket itself is spelled "bucket/", so the resource "bucket/*" includes it. A
+		// request without a bucket is about "/".
 		path = bucketARN + path
 	case key == "":
+		// In a bucket policy, the bucket itself has no slash.
 		path = bucket
 	}
+	// A pattern also matches if it equals the path without the final slash, as "bucket" does for "bucket/". But if a *
+	// in key stands for many keys, it must not equal a pattern for the one key "*", which is written ${*}.
 	isAboutManyKeys := q.EveryKey || q.someRequest
-	isAnyKey := isAboutManyKeys && strings.HasSuffix(key, AnyKey) // and not the one key "*", which ${*} names
+	isAnyKey := isAboutManyKeys && strings.HasSuffix(key, AnyKey)
 	return s.covers(q, func(p string) bool {
 		isSameName := !isAnyKey && p == strings.TrimSuffix(path, "/")
 		return s.matchesResource(q, p, path) || isSameName
@@ -111,12 +122,13 @@ func (s *statement) coversPath(q *Question, bucket, key string) bool {
 
 const bucketARN = "arn:aws:s3:::"
 
-// administersOnMinIO is appliesOnMinIO for the actions of the admin API, IAM and STS. The last two are open to those
-// who have "admin:*", and to statements that name their actions.
+// administersOnMinIO reports whether a statement in MinIO's language covers an action of the admin API, IAM or STS. An
+// Allow covers those of IAM and STS if it names them, or has "admin:*".
 func (s *statement) administersOnMinIO(q *Question) bool {
 	service, _, _ := strings.Cut(q.Action, ":")
 	// First, the statement may name the action of IAM or STS itself, as "iam:*" does.
-	if service != "admin" && s.hasOf(q, service+":", q.Action) {
+	if service != "admin" && s.listsWithPrefix(q, service+":", q.Action) {
+		// NotAction excludes the action from this Allow. A Deny may still apply under one of MinIO's names, below.
 		if s.notAction && s.allow {
 			return false
 		}
@@ -130,6 +142,7 @@ func (s *statement) administersOnMinIO(q *Question) bool {
 	if !knownToMinIO {
 		switch {
 		case s.allow && s.notAction:
+			// "Everything except …" must not allow an action that does not exist on MinIO.
 			return false
 		case s.allow:
 			names = []string{"admin:*"}
@@ -138,26 +151,31 @@ func (s *statement) administersOnMinIO(q *Question) bool {
 		}
 	}
 	return slices.ContainsFunc(names, func(name string) bool {
-		if s.hasOf(q, "admin:", name) {
+		// A pattern that begins with "admin:" has special rules for its resources.
+		if s.listsWithPrefix(q, "admin:", name) {
 			return !s.notAction && s.coversAdministration(q)
 		}
+		// With "*" or NotAction, the resources must cover a request without a bucket and a key.
 		return s.has(q, name) != s.notAction && s.coversPath(q, "", "")
 	})
 }
 
-// coversAdministration is coversResource for a statement with actions of the admin API, in either language. Users,
-// groups and policies among its resources limit it. Buckets do not on MinIO; here they limit an Allow of actions
-// on a bucket, and every Allow in AWS's language.
+// coversAdministration reports whether the resources of a statement with admin: actions cover q. MinIO ignores the
+// resources of such a statement, but here they can limit it.
 func (s *statement) coversAdministration(q *Question) bool {
 	ofIAM := func(p pattern) bool { return strings.Contains(p.source, ":iam:") }
 	switch {
 	case slices.ContainsFunc(s.resources, ofIAM):
+		// The statement names users, groups or policies, and applies only to those.
 		return s.coversResource(q)
 	case !s.allow:
+		// As on MinIO, a Deny applies whichever buckets it names.
 		return true
 	case !s.minio:
+		// An Allow in AWS's language must cover the whole store: the path without a bucket and a key.
 		return s.coversPath(q, "", "")
 	}
+	// An Allow in MinIO's language is limited by its buckets only for an action on one bucket, such as setting a quota.
 	bucket, ofStore := strings.CutPrefix(q.ARN, bucketARN)
 	isOneBucket := bucket != "" && bucket != "*"
 	if ofStore && isOneBucket {
@@ -186,13 +204,18 @@ func (c *condition) asOnMinIO(operator, key string) error {
 	if unknownKey || c.key == "aws:principaltype" {
 		return malformed("the condition %s on %s does not exist here, or has another meaning", operator, c.key)
 	}
-	if c.negated { // MinIO negates the result for all values, and compares no number or date that is missing
+	// MinIO negates the result over all values, so ForAllValues:StringNotEquals means "some value is not equal", which
+	// is forAny here. forAny also fails for a missing key, as MinIO does for numbers and dates.
+	if c.negated {
 		needsValue := operator == "NumericNotEquals" || operator == "DateNotEquals"
-		c.forAny = c.forAll || needsValue // "not all are equal" is "some value is not equal"
+		c.forAny = c.forAll || needsValue
 		c.forAll = false
 	}
-	switch stem(c.key) {
+	// Keys differ in three ways. neverAbsent: MinIO takes a missing value for "". minioKey: the condition is tested
+	// with the value that MinIO would see. realKey: it is tested with the true value as well.
+	switch withoutTagName(c.key) {
 	case "aws:userid", "aws:username":
+		// On MinIO, the id of a user is its name.
 		c.key = "aws:username"
 		c.neverAbsent = true
 	case "aws:referer", "aws:useragent", "s3:authtype", "s3:signatureversion":
@@ -200,9 +223,10 @@ func (c *condition) asOnMinIO(operator, key string) error {
 	case "s3:prefix", "s3:delimiter", "s3:signatureage", "s3:x-amz-copy-source":
 		c.minioKey = MinIOKey + c.key
 	case existingTag, "s3:requestobjecttag/", "s3:requestobjecttagkeys":
+		// MinIO respects the case of a tag's name, which c.key has lost.
 		_, tag, _ := strings.Cut(key, "/")
-		c.minioKey = MinIOKey + stem(c.key) + tag
-		c.realKey = RealTags + stem(c.key) + tag
+		c.minioKey = MinIOKey + withoutTagName(c.key) + tag
+		c.realKey = RealTags + withoutTagName(c.key) + tag
 	case "aws:groups", "s3:versionid", "s3:object-lock-mode", "s3:object-lock-legal-hold",
 		"s3:object-lock-retain-until-date", "s3:object-lock-remaining-retention-days", "s3:x-amz-storage-class",
 		"s3:x-amz-server-side-encryption", "s3:x-amz-server-side-encryption-aws-kms-key-id",
@@ -218,7 +242,9 @@ func (c *condition) asOnMinIO(operator, key string) error {
 func variablesOnMinIO(patterns []pattern) error {
 	for _, p := range patterns {
 		for i, v := range p.vars {
-			if IsClaimKey(v.name) && v.name != "jwt:groups" { // of several groups, MinIO would take the first
+			// Claims mean the same here. Only ${jwt:groups} is refused below, because MinIO would take the first of
+			// several groups.
+			if IsClaimKey(v.name) && v.name != "jwt:groups" {
 				continue
 			}
 			if v.name != "aws:username" && v.name != "aws:userid" {
@@ -230,14 +256,17 @@ func variablesOnMinIO(patterns []pattern) error {
 	return nil
 }
 
-// holdsOnMinIO is holds for a key that has another value on MinIO. MinIO often lacks the real value, or takes the tags
-// of the request for those of the existing object. So an Allow must hold for both values, and a Deny for one.
+// holdsOnMinIO reports whether the request meets a condition whose key would have another value on MinIO than it really
+// has. For example, MinIO often takes the request's tags for those of the existing object. To be safe, an Allow must
+// hold for both values, and a Deny (allow is false) for one.
 func (c *condition) holdsOnMinIO(q *Question, allow bool) bool {
 	holds := c.holdsFor(q.ConditionKeys.Values(c.minioKey), q, allow)
 	if holds != allow { // an Allow has failed, or a Deny applies: the real value cannot change that
 		return holds
 	}
-	noExistingObject := stem(c.key) == existingTag && q.writesObject()
+	// Some keys have no second value to check: realKey is empty, or the key is about the tags of an existing object
+	// while the request creates the object.
+	noExistingObject := withoutTagName(c.key) == existingTag && q.writesObject()
 	if c.realKey != "" && !noExistingObject {
 		return c.holdsFor(q.ConditionKeys.Values(c.realKey), q, allow)
 	}

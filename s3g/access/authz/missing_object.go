@@ -84,7 +84,10 @@ var connectionKeys = []string{
 // id, the tags and the headers of that request are hidden: they must not meet a condition that no listing can meet.
 type listingKeys struct{ ofRequest ConditionKeys }
 
+// Values implements ConditionKeys for an imagined listing. The listing shares the caller and the connection with the
+// real request, but has none of its other S3 keys, such as tags or a version id.
 func (k listingKeys) Values(name string) []string {
+	// These prefixes only select a variant of the key's value, and all variants are hidden alike.
 	key := strings.TrimPrefix(strings.TrimPrefix(name, MinIOKey), RealTags)
 	switch {
 	case key == "s3:objectcreationoperation": // false only for the parts of uploads

@@ -72,42 +72,44 @@ func parse(text []byte, l language) (*Policy, error) {
 	return parsePolicy(&doc, l)
 }
 
+// parsePolicy converts the JSON tree of a policy into statements. l says which elements this kind of policy may have.
 func parsePolicy(doc *node, l language) (*Policy, error) {
-	variables := false
-	var list *node
+	hasVariables := false
+	var statements *node
 	for i := range doc.fields {
 		f := &doc.fields[i]
 		switch f.name {
 		case "Version":
+			// Trust policies, the only kind without resources, cannot be in MinIO's language.
 			l.minio = f.value.text == MinIOVersion && l.resources
-			variables = f.value.text == "2012-10-17" || l.minio
-			knownVersion := variables || f.value.text == "2008-10-17" // the only version without variables
-			if f.value.kind != 's' || !knownVersion {
+			hasVariables = f.value.text == "2012-10-17" || l.minio
+			knownVersion := hasVariables || f.value.text == "2008-10-17" // the only version without variables
+			if f.value.kind != jsonString || !knownVersion {
 				return nil, malformed("The policy must contain a valid version string")
 			}
 		case "Id", "ID": // MinIO writes the latter
-			if f.value.kind != 's' {
+			if f.value.kind != jsonString {
 				return nil, malformed("Invalid policy syntax.")
 			}
 		case "Statement":
-			list = &f.value
+			statements = &f.value
 		default:
 			return nil, malformed("Unknown field %s", f.name)
 		}
 	}
-	if list == nil {
+	if statements == nil {
 		return nil, malformed("Missing required field Statement")
 	}
-	items := list.fields
-	if list.kind == '{' { // a single statement needs no list
-		items = []field{{value: *list}}
+	items := statements.fields
+	if statements.kind == jsonObject { // a single statement needs no list
+		items = []field{{value: *statements}}
 	}
 	if len(items) == 0 {
 		return nil, malformed("Could not parse the policy: Statement is empty!")
 	}
 	p := &Policy{}
 	for i := range items {
-		s, err := parseStatement(&items[i].value, l, variables)
+		s, err := parseStatement(&items[i].value, l, hasVariables)
 		if err != nil {
 			return nil, err
 		}
@@ -117,9 +119,10 @@ func parsePolicy(doc *node, l language) (*Policy, error) {
 	return p, nil
 }
 
+// parseStatement parses and checks one statement. variables says whether the policy's version has ${…} variables.
 func parseStatement(n *node, l language, variables bool) (statement, error) {
 	s := statement{wholeARN: l.iam, minio: l.minio}
-	if n.kind != '{' {
+	if n.kind != jsonObject {
 		return s, malformed("Invalid policy syntax.")
 	}
 	for i := range n.fields {
@@ -133,17 +136,18 @@ func parseStatement(n *node, l language, variables bool) (statement, error) {
 	if s.allow && s.notPrincipal {
 		return s, malformed("Allow with NotPrincipal is not allowed.")
 	}
-	ofMinIOUser := l.minio && l.iam
+	inMinIOIdentityPolicy := l.minio && l.iam
 	deniesActions := !s.allow && !s.notAction
 	deniesEverything := deniesActions && slices.Contains(s.actions, star)
-	if ofMinIOUser && deniesEverything {
-		s.resources = nil // MinIO ignores the resources of the action "*"
+	if inMinIOIdentityPolicy && deniesEverything {
+		// MinIO ignores the resources of the action "*". Without resources, the Deny covers everything here too.
+		s.resources = nil
 	}
 	s.findAmbiguousKeys()
 	if l.minio {
 		return s, variablesOnMinIO(s.resources)
 	}
-	return s, s.applies(l.bucket)
+	return s, s.checkActionsFitResources(l.bucket)
 }
 
 // checkElements returns an error unless the statement n has exactly the elements that its language requires. An
@@ -156,6 +160,7 @@ func (s *statement) checkElements(n *node, l language) error {
 		{name: "Effect"},
 		{name: "Principal", negation: "NotPrincipal", prohibited: !l.principals},
 		{name: "Action", negation: "NotAction"},
+		// As on MinIO, a statement that has only actions of the admin API needs no Resource.
 		{name: "Resource", negation: "NotResource", prohibited: !l.resources, optional: l.iam && s.administers()},
 	} {
 		plain := n.get(element.name) != nil
@@ -190,13 +195,13 @@ func (s *statement) administers() bool {
 func (s *statement) field(f *field, l language, variables bool) (err error) {
 	switch f.name {
 	case "Sid":
-		if f.value.kind != 's' {
+		if f.value.kind != jsonString {
 			return malformed("Invalid policy syntax.")
 		}
 		s.sid = f.value.text
 	case "Effect":
 		knownEffect := f.value.text == "Allow" || f.value.text == "Deny"
-		if !knownEffect || f.value.kind != 's' {
+		if !knownEffect || f.value.kind != jsonString {
 			return malformed("Invalid effect: %s", f.value.text)
 		}
 		s.allow = f.value.text == "Allow"
@@ -217,6 +222,7 @@ func (s *statement) field(f *field, l language, variables bool) (err error) {
 	return err
 }
 
+// parseActions parses the value of Action or NotAction into patterns in lower case.
 func (s *statement) parseActions(n *node, l language) error {
 	values, ok := n.strings()
 	if !ok {
@@ -234,6 +240,7 @@ func (s *statement) parseActions(n *node, l language) error {
 			return malformed("Policy has invalid action")
 		}
 		p := wildcardPattern(v)
+		// Actions have no variables, so p.end is the whole pattern.
 		s.actions = append(s.actions, p.end)
 	}
 	return nil
@@ -241,10 +248,10 @@ func (s *statement) parseActions(n *node, l language) error {
 
 // acceptsAction reports whether a statement of a bucket policy may name the action, which is in lower case.
 func (s *statement) acceptsAction(action string) bool {
-	if buckets, objects := known(action); buckets || objects {
+	if buckets, objects := actionTargets(action); buckets || objects {
 		return true
 	}
-	return !s.notAction && idle(action)
+	return !s.notAction && isIneffective(action)
 }
 
 // parseResources parses the resources. Those of a bucket policy must be the bucket,
@@ -255,6 +262,7 @@ func (s *statement) parseResources(n *node, l language, variables bool) error {
 		return malformed("Policy has invalid resource")
 	}
 	for _, v := range values {
+		// Identity policies keep whole ARNs, of any service.
 		if l.iam {
 			complete := strings.Count(v, ":") >= arnFields-1 || strings.Contains(v, "*") // * may stand for fields
 			isARN := strings.HasPrefix(v, "arn:") && complete
@@ -264,9 +272,10 @@ func (s *statement) parseResources(n *node, l language, variables bool) error {
 			if name, ok := strings.CutPrefix(v, "arn:aws:iam:::"); ok { // as in Ceph's ARNs
 				v = "arn:aws:iam::" + identity.AccountID + ":" + name
 			}
-			s.resources = append(s.resources, newPattern(v, true, variables))
+			s.resources = append(s.resources, newPattern(v, withWildcards, variables))
 			continue
 		}
+		// Bucket policies keep only "bucket/key". MinIO also accepts a bare "*" in them.
 		if l.minio && v == "*" {
 			v = bucketARN + v
 		}
@@ -276,7 +285,7 @@ func (s *statement) parseResources(n *node, l language, variables bool) error {
 		if !ok || ofOtherBucket {
 			return malformed("Policy has invalid resource")
 		}
-		s.resources = append(s.resources, newPattern(path, true, variables))
+		s.resources = append(s.resources, newPattern(path, withWildcards, variables))
 	}
 	return nil
 }
@@ -300,10 +309,12 @@ func resourcePath(resource string) (string, bool) {
 	return arn.resource, true
 }
 
-// applies returns an error if an action does not fit the resources of the statement: an action on
+// checkActionsFitResources returns an error if an action does not fit the resources of the statement: an action on
 // objects if there is only the bucket, or the other way round.
-func (s *statement) applies(bucket string) error {
+func (s *statement) checkActionsFitResources(bucket string) error {
 	negated := s.notAction || s.notResource
+	// NotAction and NotResource name what is excluded, so they need not fit. Without the name of a bucket, the
+	// resources are not checked at all.
 	if negated || bucket == "" {
 		return nil
 	}
@@ -313,10 +324,11 @@ func (s *statement) applies(bucket string) error {
 		onObjects = onObjects || strings.ContainsAny(r.source, "/*")
 	}
 	for _, a := range s.actions {
-		if s.allow && idle(a) {
+		// Bucket policies that were written for MinIO allow actions such as s3:HeadBucket, which fit no resource here.
+		if s.allow && isIneffective(a) {
 			continue
 		}
-		buckets, objects := known(unexpanded(a))
+		buckets, objects := actionTargets(unexpanded(a))
 		fitsBucket := buckets && onBucket
 		fitsObjects := objects && onObjects
 		if !fitsBucket && !fitsObjects {
@@ -326,9 +338,11 @@ func (s *statement) applies(bucket string) error {
 	return nil
 }
 
-// idle reports whether an action has no effect in a bucket policy, but is in those that are written for MinIO. They
-// may allow it, but not deny it.
-func idle(action string) bool { return action == "s3:headbucket" || action == "s3:listallmybuckets" }
+// isIneffective reports whether an action has no effect in a bucket policy, but is in those that are written for MinIO.
+// They may allow it, but not deny it.
+func isIneffective(action string) bool {
+	return action == "s3:headbucket" || action == "s3:listallmybuckets"
+}
 
 // unexpanded returns the source of a pattern without variables.
 func unexpanded(p string) string {

@@ -38,6 +38,7 @@ func (s *statement) name() string {
 
 // matches reports whether the statement applies to the question, and how it names the caller.
 func (s *statement) matches(q *Question) (bool, naming) {
+	// A question about all objects at once cannot evaluate elements that differ by object, such as tags.
 	if q.EveryKey {
 		if s = s.forEveryKey(); s == nil {
 			return false, notNamed
@@ -47,6 +48,7 @@ func (s *statement) matches(q *Question) (bool, naming) {
 	if how == notNamed {
 		return false, notNamed
 	}
+	// A key such as an unverified claim has several possible values ("readings"), which are tried one by one.
 	for n, key := range s.ambiguousKeys {
 		if readings := key.readings(q); readings != nil {
 			// matchesReadings calls this function again for each reading, which handles the remaining keys.
@@ -61,9 +63,12 @@ func (s *statement) coversActionAndResource(q *Question) bool {
 	if s.minio {
 		return s.appliesOnMinIO(q)
 	}
-	if q.Alias != "" && s.hasOf(q, "admin:", q.Alias) { // the statement uses the name in MinIO's admin API
+	// A request to MinIO's admin API has two names, such as iam:CreateUser and, in q.Alias, admin:CreateUser. A
+	// statement in AWS's language may list the second name too.
+	if q.Alias != "" && s.listsWithPrefix(q, "admin:", q.Alias) {
 		return !s.notAction && s.coversAdministration(q)
 	}
+	// AWS has no admin: actions, so an Allow of "*" on some buckets must not include them.
 	wouldGrantAdministration := s.allow && strings.HasPrefix(q.Action, "admin:")
 	if wouldGrantAdministration && !s.mayGrantAdministration(q) {
 		return false
@@ -77,27 +82,29 @@ func (s *statement) coversAction(q *Question) bool { return s.hasAction(q) != s.
 // mayGrantAdministration reports whether an Allow in AWS's language names the admin: action of q, or is about all
 // resources. AWS has no such actions, so whoever allows "*" on buckets means the actions of S3.
 func (s *statement) mayGrantAdministration(q *Question) bool {
-	if s.hasOf(q, "admin:", q.Action) {
+	if s.listsWithPrefix(q, "admin:", q.Action) {
 		return true
 	}
 	return !s.notResource && s.covers(q, func(p string) bool { return p == star })
 }
 
-// naming returns how the statement names the caller. In NotPrincipal, the account is an exception for the
-// root user only, as on AWS.
+// naming returns how the statement's Principal or NotPrincipal names the caller. notNamed means that the statement does
+// not apply to the caller.
 func (s *statement) naming(q *Question) naming {
-	if s.principals == nil { // of an identity policy
+	// An identity policy has no Principal, and applies to whoever has the policy.
+	if s.principals == nil {
 		return named
 	}
 	how := s.principals.naming(q)
 	if !s.notPrincipal {
+		// A Deny for user/alice also applies to user/team/alice, although an Allow needs the exact path.
 		escapesDeny := !s.allow && how == notNamed
-		if escapesDeny && s.principals.namesDenied(q) {
+		if escapesDeny && s.principals.namesWithoutPath(q) {
 			return named
 		}
 		return how
 	}
-	// NotPrincipal applies to everyone whom it does not except.
+	// NotPrincipal applies to everyone whom it does not list. As on AWS, listing the account exempts only root.
 	onlyByAccount := how == accountNamed && !q.isRoot()
 	if how == notNamed || onlyByAccount {
 		return named
@@ -105,8 +112,8 @@ func (s *statement) naming(q *Question) naming {
 	return notNamed
 }
 
-// hasOf reports whether an action of the statement begins with prefix, and matches action.
-func (s *statement) hasOf(q *Question, prefix, action string) bool {
+// listsWithPrefix reports whether an action of the statement begins with prefix, and matches action.
+func (s *statement) listsWithPrefix(q *Question, prefix, action string) bool {
 	action = strings.ToLower(action)
 	return slices.ContainsFunc(s.actions, func(p string) bool {
 		return strings.HasPrefix(p, prefix) && q.match(p, action)
@@ -117,7 +124,7 @@ func (s *statement) has(q *Question, action string) bool {
 	if action == q.Action {
 		return s.hasAction(q)
 	}
-	return s.hasOf(q, "", action)
+	return s.listsWithPrefix(q, "", action)
 }
 
 func (s *statement) hasAction(q *Question) bool {
@@ -137,24 +144,29 @@ func (s *statement) coversResource(q *Question) bool {
 	return s.covers(q, func(p string) bool { return s.matchesResource(q, p, resource) })
 }
 
-// covers is coversResource with a function that tests the expanded patterns. A variable in NotResource without a
-// value in the request could match anything, so the statement then allows nothing.
+// covers reports whether the statement's Resource or NotResource covers the resource of q. matches tests one pattern,
+// after its variables have been replaced.
 func (s *statement) covers(q *Question, matches func(pattern string) bool) bool {
-	if s.resources == nil { // of a trust policy, or for actions of MinIO
+	// Trust policies, and statements for MinIO's admin API, have no resources and apply to all.
+	if s.resources == nil {
 		return true
 	}
-	unknown := false
+	hasUnsetVariable := false
 	for i := range s.resources {
-		if q.someRequest && s.resources[i].differsByRequest() { // it applies to some requests, but not to all
+		// MayBeAllowed does not know the variables of the request, and is optimistic: an Allow applies, a Deny does
+		// not.
+		if q.someRequest && s.resources[i].differsByRequest() {
 			return s.allow
 		}
-		p, ok := q.expand(&s.resources[i])
-		if ok && matches(p) {
+		p, isExpanded := q.expand(&s.resources[i])
+		if isExpanded && matches(p) {
 			return !s.notResource
 		}
-		unknown = unknown || !ok
+		hasUnsetVariable = hasUnsetVariable || !isExpanded
 	}
-	if s.allow && unknown {
+	// Nothing has matched, which satisfies NotResource. But a variable without a value in this request might have
+	// matched, so an Allow must not rely on the mismatch.
+	if s.allow && hasUnsetVariable {
 		return false
 	}
 	return s.notResource
@@ -175,6 +187,7 @@ func (p *Policy) find(q *Question) (allow *statement, how naming) {
 		if s.allow && how == named { // no further Allow can be more specific
 			continue
 		}
+		// Questions about the history of a bucket ignore what is allowed to the public.
 		if q.private && s.public() {
 			continue
 		}

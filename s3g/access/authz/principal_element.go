@@ -83,11 +83,11 @@ var ErrPrincipal = malformed("Invalid principal in policy")
 
 func parsePrincipals(n *node) (*principals, error) {
 	p := &principals{}
-	if n.kind == 's' && n.text == "*" {
+	if n.kind == jsonString && n.text == "*" {
 		p.everybody = true
 		return p, nil
 	}
-	if n.kind != '{' || len(n.fields) == 0 {
+	if n.kind != jsonObject || len(n.fields) == 0 {
 		return nil, ErrPrincipal
 	}
 	for _, f := range n.fields {
@@ -130,15 +130,16 @@ func (p *principals) add(kind, value string) error {
 
 // addAWS adds "*", an account by its id or its ARN, another entity by its ARN, or a user by its name.
 func (p *principals) addAWS(value string) error {
-	e, ok := EntityOf(value)
+	e, isEntity := EntityOf(value)
 	account := accountOf(value)
 	switch {
 	case value == "*":
 		p.everybody = true
 	case strings.ContainsAny(value, "*?"):
 		return ErrPrincipal
-	case ok:
+	case isEntity:
 		p.entities = append(p.entities, e)
+		// p.own lists the entities of this account, which must exist when the policy is stored.
 		if arn, _ := parseARN(value); arn.account == "" || arn.account == identity.AccountID {
 			p.own = append(p.own, e)
 		}
@@ -173,8 +174,8 @@ func accountOf(value string) string {
 	return ""
 }
 
-// namesDenied reports whether p names a user without the path that the user has. A Deny applies all the same.
-func (p *principals) namesDenied(q *Question) bool {
+// namesWithoutPath reports whether p names a user without the path that the user has. A Deny applies all the same.
+func (p *principals) namesWithoutPath(q *Question) bool {
 	return q.Principal != nil && slices.ContainsFunc(p.entities, func(e Entity) bool {
 		if e.Kind != User {
 			return false
@@ -194,13 +195,15 @@ const (
 	named               // the caller itself, or everybody
 )
 
-// naming returns how p names the caller.
+// naming returns the most specific way in which p names the caller: directly, by the role or user behind its session,
+// or by the account.
 func (p *principals) naming(q *Question) naming {
 	how := notNamed
 	switch {
 	case p.everybody:
 		return named
 	case q.Caller == "" && q.Principal == nil:
+		// Only "*" includes anonymous callers.
 		return notNamed
 	case p.account && q.ofAccount():
 		how = accountNamed
@@ -216,7 +219,8 @@ func (p *principals) naming(q *Question) naming {
 	return how
 }
 
-// is reports whether e is the caller.
+// is reports whether the entity e, which a policy names, is the caller. A user without IAM policies has no q.Principal,
+// and is recognized by the user name in q.Caller.
 func (q *Question) is(e Entity) bool {
 	switch {
 	case q.Principal != nil:
@@ -235,8 +239,8 @@ func (q *Question) ofAccount() bool {
 		func(e Entity) bool { return e.Kind == Service || e.Kind == Provider })
 }
 
-// Entities returns the users, roles and sessions of roles that the policy names, and whether as belonging to this
-// account.
+// Entities returns the users, roles and sessions of roles that the policy names. The value is true if the policy names
+// the entity as a part of this account, and false if only with an ARN of another account.
 func (p *Policy) Entities() map[Entity]bool {
 	all := map[Entity]bool{}
 	for i := range p.statements {

@@ -42,11 +42,12 @@ type PublicAccess struct {
 // Any reports whether anything is public.
 func (p PublicAccess) Any() bool { return p.More || p.Rights != Rights{} }
 
-// PublicAccess asks Decide what callers without a signature may do below a prefix.
+// PublicAccess returns what callers without a signature may do below a prefix.
 func (b Bucket) PublicAccess(prefix string, budget *Budget) PublicAccess {
 	p := b.plainAccess(prefix, budget)
+	// More is set if some action may be public although the rights Read, List and Write in p do not account for it.
 	p.More = slices.ContainsFunc(slices.Concat(objectActions, bucketActions), func(action string) bool {
-		// Clients need this action on the whole bucket for any public folder.
+		// s3:GetBucketLocation does not count, because clients need it on the whole bucket for any public folder.
 		if action == locateBucket || p.include(action) {
 			return false
 		}
@@ -55,7 +56,8 @@ func (b Bucket) PublicAccess(prefix string, budget *Budget) PublicAccess {
 	return p
 }
 
-// plainAccess returns what a plain request may do with a key for which the policy makes no exception.
+// plainAccess returns what an anonymous request without special headers may do with an arbitrary key below prefix.
+// Rules for single keys are not considered.
 func (b Bucket) plainAccess(prefix string, budget *Budget) PublicAccess {
 	allowed := func(action, key string, keys prefixKey) bool {
 		q := Question{Action: action, Bucket: b, Key: key, Object: &Object{}, ConditionKeys: keys, Budget: budget}

@@ -27,6 +27,7 @@ func SetPublicRights(document []byte, bucket, prefix string, rights Rights) ([]b
 		}
 		return makesPrivate && strings.HasPrefix(pattern, prefix)
 	}
+	// First remove what the public statements grant for this prefix, then add the new rights.
 	for _, s := range p.public {
 		s.removePrefixes(arn, replaced)
 	}
@@ -102,7 +103,8 @@ func (s *minioStatement) simplyPublic() bool {
 	return s.Effect == "Allow" && slices.Contains([]string{`"*"`, `{"AWS":"*"}`, `{"AWS":["*"]}`}, string(principal))
 }
 
-// removePrefixes removes patterns of keys from the resources and the conditions. arn is that of the bucket.
+// removePrefixes removes the patterns of keys, such as "photos/*", for which removed is true from the resources and the
+// conditions of a public statement. The statement has no other condition key than s3:prefix. arn is that of the bucket.
 func (s *minioStatement) removePrefixes(arn string, removed func(pattern string) bool) {
 	for _, keys := range s.Condition {
 		keys["s3:prefix"] = slices.DeleteFunc(keys["s3:prefix"], removed)
@@ -116,12 +118,13 @@ func (s *minioStatement) removePrefixes(arn string, removed func(pattern string)
 	})
 }
 
-// removeResources also removes the actions that apply to no remaining resource, because S3 refuses them.
+// removeResources removes the resources for which removed is true. It then removes the actions that apply to no
+// remaining resource, because S3 refuses such a statement.
 func (s *minioStatement) removeResources(removed func(resource string) bool) {
 	s.Resource = slices.DeleteFunc(s.Resource, removed)
 	hasBucket := slices.ContainsFunc(s.Resource, func(resource string) bool { return !strings.Contains(resource, "/") })
 	s.Action = slices.DeleteFunc(s.Action, func(action string) bool {
-		ofBuckets, ofObjects := known(strings.ToLower(action))
+		ofBuckets, ofObjects := actionTargets(strings.ToLower(action))
 		if ofObjects {
 			fitsBucket := ofBuckets && hasBucket // a pattern such as s3:Get* has actions of both kinds
 			return !s.hasObjects() && !fitsBucket
@@ -134,8 +137,9 @@ func (s *minioStatement) hasObjects() bool {
 	return slices.ContainsFunc(s.Resource, func(resource string) bool { return strings.ContainsAny(resource, "/*") })
 }
 
-// removeBucketActions removes the actions on the bucket that accompany public folders, unless a remaining folder needs
-// them. With all, it removes the other actions on the whole bucket too.
+// removeBucketActions cleans up the public actions on the bucket itself. s3:GetBucketLocation and
+// s3:ListBucketMultipartUploads only accompany public folders, and are removed unless a remaining folder needs them. If
+// all is set, other actions on the bucket, such as listing it, are removed too.
 func (p *editedPolicy) removeBucketActions(arn string, all bool) {
 	needed := map[string]bool{
 		locateBucket: slices.ContainsFunc(p.public, (*minioStatement).hasObjects),
@@ -155,13 +159,14 @@ func (p *editedPolicy) removeBucketActions(arn string, all bool) {
 				return removable && !isNeeded
 			})
 		case all:
+			// The statement is about objects too, so it loses only the bucket as a resource.
 			s.removeResources(func(resource string) bool { return resource == arn })
 		}
 	}
 }
 
-// grant adds the statements for rights, in the form that MinIO's client can remove. That client leaves a
-// StringLike condition in place, so a listing must have exactly the prefix of the folder.
+// grant adds the statements that give everyone the rights below prefix. arn is that of the bucket. The statements have
+// the form that MinIO's client can remove again, so listings use StringEquals: that client never removes a StringLike.
 func (p *editedPolicy) grant(arn, prefix string, rights Rights) {
 	if rights == (Rights{}) {
 		return
@@ -183,7 +188,8 @@ func (p *editedPolicy) grant(arn, prefix string, rights Rights) {
 	}
 }
 
-// allow extends a statement with the same actions, because the size of a policy is limited, or adds a statement.
+// allow lets everyone perform the actions on a resource. condition is nil, or a StringEquals on s3:prefix. The size of
+// a policy is limited, so an existing statement with the same actions is extended if possible.
 func (p *editedPolicy) allow(actions set, resource string, condition map[string]map[string]set) {
 	for _, s := range p.public {
 		if !slices.Equal(s.Action, actions) {
@@ -196,6 +202,7 @@ func (p *editedPolicy) allow(actions set, resource string, condition map[string]
 			s.Resource = slices.Compact(slices.Sorted(slices.Values(append(s.Resource, resource))))
 			return
 		case condition != nil && onlyExactPrefixes:
+			// Both are listings of this bucket, so the statement only needs another prefix.
 			equals["s3:prefix"] = append(equals["s3:prefix"], condition["StringEquals"]["s3:prefix"]...)
 			return
 		}

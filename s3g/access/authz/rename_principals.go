@@ -29,6 +29,7 @@ func RenamePrincipals(text []byte, rename func(key, value string) (string, error
 		}
 		if renamed != f.value.text {
 			quoted, _ := json.Marshal(renamed) // a string cannot fail
+			// f.value.after is the end of the previous token, so the string begins at the next quote.
 			start := f.value.after + bytes.IndexByte(text[f.value.after:], '"')
 			text = slices.Concat(text[:start], quoted, text[f.value.end:])
 		}
@@ -58,7 +59,7 @@ func (n *node) items() (items []node) {
 	if n == nil {
 		return nil
 	}
-	if n.kind != '[' {
+	if n.kind != jsonArray {
 		return []node{*n}
 	}
 	for _, f := range n.fields {

@@ -20,15 +20,19 @@ func (q Question) MayBeAllowed(prefix string) bool {
 	return q.Decide().Allowed || q.budget().usedUp()
 }
 
-// holdsForSomeRequest is holds for the question of MayBeAllowed, which knows only the caller and the prefix.
+// holdsForSomeRequest evaluates the condition optimistically for MayBeAllowed, which knows only the caller and a
+// prefix. For an Allow it reports whether some request may meet the condition, and for a Deny whether all requests do.
 func (c *condition) holdsForSomeRequest(q *Question, allow bool) bool {
 	requiresPrefix := c.key == "s3:prefix" && c.requiresMatch()
 	switch {
-	case strings.HasPrefix(c.key, "aws:") && slices.Contains(narrowing, c.key): // known from the caller
+	case strings.HasPrefix(c.key, "aws:") && slices.Contains(narrowing, c.key):
+		// Keys such as aws:username are the same in all requests of the caller, so the exact answer is known.
 		return c.holdsFor(q.ConditionKeys.Values(c.key), q, allow)
 	case allow && requiresPrefix:
 		return slices.ContainsFunc(c.values, func(p pattern) bool {
-			return len(p.vars) > 0 || mayMatchBelow(p.end+star, q.prefix) // a listing also shows longer names
+			// A value with variables may stand for any prefix. A fixed value (p.end) gets a wildcard, because a listing
+			// with the prefix "a" also shows the keys below "a/b/".
+			return len(p.vars) > 0 || mayMatchBelow(p.end+star, q.prefix)
 		})
 	}
 	return allow // any other condition may hold for an Allow, and may fail for a Deny

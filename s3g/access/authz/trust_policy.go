@@ -6,9 +6,10 @@ import "slices"
 // allow it. If the policy only names the account, an identity policy of the caller must allow it
 // too.
 func (q *Question) DecideTrust(trust *Policy) Decision {
-	return q.within(func() Decision { return q.decideTrust(trust) })
+	return q.withinBudget(func() Decision { return q.decideTrust(trust) })
 }
 
+// decideTrust decides whether the caller may assume a role with this trust policy.
 func (q *Question) decideTrust(trust *Policy) Decision {
 	if by, s := q.Principal.denial(q); s != nil {
 		return deny("%s of policy %s denies it", s.name(), by)
@@ -20,13 +21,14 @@ func (q *Question) decideTrust(trust *Policy) Decision {
 	case !s.allow:
 		return deny("%s of the trust policy denies it", s.name())
 	case how != accountNamed, q.isRoot():
-		return q.Principal.limit(q, how, allow("%s of the trust policy allows it", s.name()))
+		return q.Principal.applyLimits(q, how, allow("%s of the trust policy allows it", s.name()))
 	}
+	// The trust policy names only the account, so an identity policy of the caller must allow the action too.
 	d, ok := q.Principal.allowed(q)
 	if !ok {
 		return deny("the trust policy leaves it to the identity policies, and none allows it")
 	}
-	return q.Principal.limit(q, notNamed, d)
+	return q.Principal.applyLimits(q, notNamed, d)
 }
 
 // MayAdmitProviders reports whether a trust policy can let the users of an identity provider assume its role.

@@ -29,8 +29,12 @@ type variable struct {
 	hasFallback            bool
 }
 
-// newPattern parses source. If wild is set, * and ? are wildcards. Version 2008-10-17 of the policy
-// language has no variables. ${*}, ${?} and ${$} are these characters.
+// withWildcards is the argument of newPattern for which * and ? are wildcards.
+const withWildcards = true
+
+// newPattern splits source into literal text and variables of the form ${name} or ${name, 'fallback'}. If wild is set,
+// * and ? are wildcards. Unless variables is set, ${…} is ordinary text, as in version 2008-10-17 of the policy
+// language.
 func newPattern(source string, wild, variables bool) pattern {
 	p := pattern{source: source}
 	text := strings.Builder{}
@@ -50,6 +54,7 @@ func newPattern(source string, wild, variables bool) pattern {
 		}
 		write(before)
 		source = rest
+		// ${*}, ${?} and ${$} are escapes for these characters, so they must not become wildcards.
 		if name == "*" || name == "?" || name == "$" {
 			text.WriteString(name)
 			continue
@@ -81,6 +86,7 @@ func (p *pattern) expanded(keys ConditionKeys) (string, bool) {
 		if !ok {
 			return "", false
 		}
+		// A pattern beyond maxExpanded is too long to match any value, so it need not grow further.
 		if b.Len() < maxExpanded {
 			b.WriteString(p.vars[i].before)
 			b.WriteString(v)
@@ -90,7 +96,8 @@ func (p *pattern) expanded(keys ConditionKeys) (string, bool) {
 	return b.String(), true
 }
 
-// value returns the value of the variable in UTF-8, so that it has no wildcards.
+// value returns the variable's value in the request, or its fallback unless there is exactly one value. It returns
+// false if it has neither. Invalid UTF-8 is replaced, because patterns use such bytes for their wildcards.
 func (v *variable) value(keys ConditionKeys) (string, bool) {
 	var values []string
 	if keys != nil {
@@ -108,15 +115,15 @@ func (v *variable) value(keys ConditionKeys) (string, bool) {
 // match reports whether an expanded pattern matches all of s. It searches for the parts between the
 // wildcards * one after the other, so that no pattern of a user takes long.
 func match(p, s string) bool {
-	start, rest, wild := strings.Cut(p, star)
+	start, rest, hasStar := strings.Cut(p, star)
 	s, ok := cutStart(s, start)
-	if !ok || !wild {
+	if !ok || !hasStar {
 		return ok && s == ""
 	}
 	// In "a*b*c*d", a must be at the start and d at the end. For b and c, the first occurrence is always the best.
-	last := strings.LastIndex(rest, star)
-	s, ok = cutEnd(s, rest[last+1:])
-	for middle := rest[:max(last, 0)]; ok && middle != ""; {
+	lastStar := strings.LastIndex(rest, star)
+	s, ok = cutEnd(s, rest[lastStar+1:])
+	for middle := rest[:max(lastStar, 0)]; ok && middle != ""; {
 		var part string
 		part, middle, _ = strings.Cut(middle, star)
 		s, ok = cutThrough(s, part)
@@ -143,7 +150,8 @@ func cutStart(s, part string) (string, bool) {
 	return s, true
 }
 
-// cutEnd is cutStart for the end of s.
+// cutEnd returns s without the characters at its end that part matches, and whether it matches. part can have ?, but no
+// *.
 func cutEnd(s, part string) (string, bool) {
 	if !strings.Contains(part, question) {
 		return strings.CutSuffix(s, part)

@@ -77,7 +77,8 @@ func NewBrake(maxWaiting int, log zerolog.Logger) *Brake {
 	return b
 }
 
-// Judge counts a right or wrong password for an existing access key, and returns when the client may learn the result.
+// Judge counts a right or wrong password for an existing access key. If the client seems to be guessing, Judge sleeps,
+// and so delays the answer.
 func (b *Brake) Judge(from forwarded.Client, accessKey string, right bool) {
 	s := senderOf(from.Addr, accessKey)
 	if !right {
@@ -85,8 +86,11 @@ func (b *Brake) Judge(from forwarded.Client, accessKey string, right bool) {
 	} else if b.isOwner(s) { // a guesser behind the same address must not slow down the owner
 		return
 	}
+	// The first right password waits too. Otherwise a guesser would know that every late answer is a refusal, and not
+	// wait for it.
 	if queue, wait := b.enter(s); queue != nil {
-		time.Sleep(wait) // a client that closes its half of the connection must not get its answer earlier
+		// The sleep ignores the request's context, which a client could end by closing its half of the connection.
+		time.Sleep(wait)
 		b.leave(queue)
 	}
 	if right {
@@ -94,7 +98,8 @@ func (b *Brake) Judge(from forwarded.Client, accessKey string, right bool) {
 	}
 }
 
-// countWrong returns the number of the sender's wrong passwords if a line of the log is due, and otherwise 0.
+// countWrong counts a wrong password. It returns the sender's total if it is time for a warning in the log, and
+// otherwise 0.
 func (b *Brake) countWrong(s sender) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -112,6 +117,7 @@ func (b *Brake) countWrong(s sender) int {
 	return g.wrong
 }
 
+// logWrong warns about a sender's wrong passwords, at a limited rate. count is their number, or 0 if no warning is due.
 func (b *Brake) logWrong(from forwarded.Client, accessKey string, count int) {
 	if count == 0 || !b.lines.Allow(time.Now(), b.log) {
 		return
@@ -154,6 +160,7 @@ func (b *Brake) enter(s sender) (queue *guesses, wait time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	g := b.recent(s)
+	// Each right password has excused a wrong one, because a client may sign only some of its requests wrongly.
 	isGuessing := g != nil && g.wrong-g.excused > freeGuesses
 	if !isGuessing || b.waiting == b.maxWaiting {
 		return nil, 0

@@ -56,7 +56,7 @@ func (c *Service) DescribeBuckets(w http.ResponseWriter, r *request.Request, on 
 	all := []listedBucket{}
 	after := ""
 	for more := true; more; {
-		page, next, err := c.Access.ListBuckets(r, on, "", after)
+		page, hasMore, err := c.Access.ListBuckets(r, on, "", after)
 		if err != nil {
 			return err
 		}
@@ -80,7 +80,7 @@ func (c *Service) DescribeBuckets(w http.ResponseWriter, r *request.Request, on 
 			})
 			after = b.Name
 		}
-		more = next
+		more = hasMore
 	}
 	return request.WriteJSON(w, all)
 }

@@ -36,6 +36,7 @@ func (c *Service) GetPublicAccess(w http.ResponseWriter, r *request.Request, sto
 		return err
 	}
 	prefix := r.Query.Get("prefix")
+	// What is public even without the policy must come from the bucket's ACL.
 	withoutPolicy := b
 	withoutPolicy.Policy = nil
 	response := PublicAccess{
@@ -71,13 +72,15 @@ func (c *Service) namesPublicObject(r *request.Request, b authz.Bucket, prefix s
 
 // proposePolicy returns the bucket policy that would give everyone the rights in the parameter "propose" below prefix.
 func (c *Service) proposePolicy(r *request.Request, prefix string) (string, error) {
-	if authz.IsPattern(prefix) { // unlike with mc, a final * belongs to the name
+	// SetPublicRights would drop a final *, as mc does. In the console, that * is a part of the folder's name.
+	if authz.IsPattern(prefix) {
 		return "", s3err.InvalidRequest.With(authz.PatternRefusal)
 	}
 	doc, err := c.Store.GetBucketDocument(r.Context(), r.BucketRef(), client.DocumentPolicy, "")
 	if err != nil && !errors.Is(err, ozerr.DocumentNotFound) {
 		return "", err
 	}
+	// The proposal will be stored, so it must name renamed and deleted users as they are now.
 	present, err := c.Access.IAM.Directory().PresentPolicy(r.Context(), doc.Content, doc.Principals)
 	if err != nil {
 		return "", err

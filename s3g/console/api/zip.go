@@ -75,7 +75,8 @@ func (c *Service) DownloadArchive(w http.ResponseWriter, r *request.Request, on 
 	h := w.Header()
 	h["Content-Type"] = []string{"application/zip"}
 	h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": form.Get("name")}))
-	r.Writer.KeepMemory(writerMemory + a.memory + int64(len(doc))) // the name of the folder is a part of doc
+	// The form stays in memory during the download too, because a.folder is a substring of it.
+	r.Writer.KeepMemory(writerMemory + a.memory + int64(len(doc)))
 	w.WriteHeader(http.StatusOK)
 	return c.writeArchive(w, r, on, a)
 }
@@ -107,12 +108,14 @@ func (c *Service) planArchive(r *request.Request, on *request.Resource, form url
 	return a, nil
 }
 
-// writeArchive sends the objects. The caller decides how long that takes, and may lose its rights meanwhile.
+// writeArchive sends the objects as a zip file. A slow client can make that take any time, so its rights are confirmed
+// again at intervals.
 func (c *Service) writeArchive(w io.Writer, r *request.Request, on *request.Resource, a *archive) error {
 	out := zip.NewWriter(w)
 	confirmed := r.Start
 	for i, key := range a.keys {
-		a.keys[i] = "" // the directory gets a copy, and only one of the two is charged
+		// The zip writer keeps its own copy of each name, and memory was reserved for only one copy.
+		a.keys[i] = ""
 		if r.Confirm != nil && time.Since(confirmed) >= request.ConfirmAfter {
 			if err := r.Confirm(r); err != nil {
 				return err

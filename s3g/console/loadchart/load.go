@@ -30,16 +30,16 @@ type History struct {
 	metrics prometheus.Gatherer
 	without []string
 
-	mu        sync.Mutex
-	added     int // steps
-	hour, day period
+	mu         sync.Mutex
+	stepsAdded int
+	hour, day  period
 }
 
 // period is the load of a period until now.
 type period struct {
-	most int    // steps that it keeps
-	last totals // at the end of the last step
-	load Load
+	maxSteps int    // steps that it keeps
+	last     totals // at the end of the last step
+	load     Load
 }
 
 // New returns a history that begins now. It ignores the operations in without.
@@ -68,18 +68,19 @@ func (h *History) AddIdle() {
 
 func (h *History) add(now totals) {
 	h.hour.add(now)
-	h.added++
-	if h.added%int(dayStep/Step) == 0 {
+	h.stepsAdded++
+	if h.stepsAdded%int(dayStep/Step) == 0 {
 		h.day.add(now)
 	}
 }
 
-// add ends a step of the period, with the totals at its end.
+// add appends one point to each chart: the growth of the counters since the previous point. A full chart drops its
+// oldest point.
 func (p *period) add(now totals) {
 	times := now.since(p.last)
 	push := func(values *[]uint64, next uint64) {
 		*values = append(*values, next)
-		if len(*values) > p.most {
+		if len(*values) > p.maxSteps {
 			*values = slices.Delete(*values, 0, 1)
 		}
 	}
@@ -101,14 +102,15 @@ func (h *History) Hour() *Load {
 	return h.hour.copy()
 }
 
-// Day returns the load of the last day. In the first hour, it is that of Hour, which has more steps.
+// Day returns the load of the last day. During the gateway's first hour, it returns the hour's chart, which covers the
+// same time in finer steps.
 func (h *History) Day() *Load {
 	if h == nil {
 		return nil
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.added <= h.hour.most {
+	if h.stepsAdded <= h.hour.maxSteps {
 		return h.hour.copy()
 	}
 	return h.day.copy()
@@ -161,7 +163,7 @@ func (h *History) ignored(m *dto.Metric) bool {
 	return slices.ContainsFunc(m.Label, func(l *dto.LabelPair) bool { return slices.Contains(h.without, l.GetValue()) })
 }
 
-// add adds the requests of h. Those that are slower than all buckets count in the last one.
+// add adds a Prometheus histogram of request durations to t, and returns the sum. The counts are cumulative.
 func (t times) add(h *dto.Histogram) times {
 	buckets := h.GetBucket()
 	if t == nil {
@@ -173,6 +175,7 @@ func (t times) add(h *dto.Histogram) times {
 		t[i].count += b.GetCumulativeCount()
 	}
 	t[last].seconds = buckets[last].GetUpperBound()
+	// The last bucket gets the total, so that it includes the requests that were slower than every bound.
 	t[last].count += h.GetSampleCount()
 	return t
 }

@@ -57,16 +57,18 @@ func Decrypt(open func(off, n int64) io.ReadCloser, key DataKey, chunk int64, pa
 		d.err = errRange
 		return d
 	}
+	// Each stored chunk is longer than its plain text by Overhead, the authentication tag.
 	from := d.index * (chunk + Overhead)
 	d.src = open(base+from, end-from)
 	return d
 }
 
-// storedEnd returns the offset in the stored bytes, counted from the start of parts, of the end
-// of the chunk that contains the byte before end.
+// storedEnd converts the end of a range of plain bytes into an offset in the encrypted bytes. Both count from the start
+// of parts. ok is false if end is beyond the last part.
 func storedEnd(parts []Part, chunk, end int64) (stored int64, ok bool) {
 	for _, p := range parts {
 		if end <= p.Size {
+			// Only whole chunks can be decrypted, so end is rounded up to the end of its chunk, or of the part.
 			return stored + StoredSize(min(chunks(end, chunk)*chunk, p.Size), chunk), true
 		}
 		end -= p.Size
@@ -88,7 +90,8 @@ func (d *Decrypter) advance() {
 
 // next reads and decrypts a chunk.
 func (d *Decrypter) next() ([]byte, error) {
-	for d.index*d.chunk >= d.parts[0].Size { // a part may be empty
+	// d.index counts the chunks of the current part, parts[0]. At its end, move to the next part that is not empty.
+	for d.index*d.chunk >= d.parts[0].Size {
 		d.parts = d.parts[1:]
 		d.index = 0
 		d.stream = nil

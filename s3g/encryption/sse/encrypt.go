@@ -9,10 +9,10 @@ type Encrypter struct {
 	src    io.Reader
 	stream *stream
 
-	plain []byte // of the next chunk, and one more byte if another chunk follows
-	have  int    // bytes in plain
-	ended bool   // src has ended
-	index int64  // of that chunk
+	plain    []byte // of the next chunk, and one more byte if another chunk follows
+	buffered int    // bytes in plain
+	ended    bool   // src has ended
+	index    int64  // of that chunk
 
 	out  []byte // memory for a stored chunk
 	rest []byte // of a stored chunk, not yet returned; part of out
@@ -29,6 +29,7 @@ func (e *Encrypter) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
+	// Nothing is left of the last encrypted chunk, so the next one is read and encrypted.
 	if len(e.rest) == 0 {
 		if e.err == nil {
 			e.err = e.fill()
@@ -36,7 +37,7 @@ func (e *Encrypter) Read(p []byte) (int, error) {
 		if e.err != nil {
 			return 0, e.err
 		}
-		if n := min(e.have, Chunk) + Overhead; len(p) >= n { // the chunk fits into p, which saves a copy
+		if n := min(e.buffered, Chunk) + Overhead; len(p) >= n { // the chunk fits into p, which saves a copy
 			e.seal(p[:0])
 			return n, nil
 		}
@@ -52,10 +53,10 @@ func (e *Encrypter) Read(p []byte) (int, error) {
 
 // seal appends the stored form of the next chunk to dst, and moves on.
 func (e *Encrypter) seal(dst []byte) []byte {
-	n := min(e.have, Chunk)
-	out := e.stream.seal(dst, e.plain[:n], e.index, e.ended && n == e.have)
+	n := min(e.buffered, Chunk)
+	out := e.stream.seal(dst, e.plain[:n], e.index, e.ended && n == e.buffered)
 	e.index++
-	e.have = copy(e.plain, e.plain[n:e.have])
+	e.buffered = copy(e.plain, e.plain[n:e.buffered])
 	return out
 }
 
@@ -65,15 +66,15 @@ func (e *Encrypter) fill() error {
 	const maxEmptyReads = 100 // as in bufio
 	empty := 0
 	// The additional byte shows that the chunk is not the last one, which gets another nonce.
-	for !e.ended && e.have <= Chunk {
-		if e.have == len(e.plain) {
+	for !e.ended && e.buffered <= Chunk {
+		if e.buffered == len(e.plain) {
 			// The buffer grows in steps, so that a small object does not allocate a whole chunk.
 			grown := make([]byte, min(max(4*len(e.plain), 8<<10), Chunk+1))
 			copy(grown, e.plain)
 			e.plain = grown
 		}
-		n, err := e.src.Read(e.plain[e.have:])
-		e.have += n
+		n, err := e.src.Read(e.plain[e.buffered:])
+		e.buffered += n
 		switch {
 		case err == io.EOF:
 			e.ended = true
@@ -88,7 +89,7 @@ func (e *Encrypter) fill() error {
 			}
 		}
 	}
-	if e.have == 0 {
+	if e.buffered == 0 {
 		return io.EOF
 	}
 	return nil

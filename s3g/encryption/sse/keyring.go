@@ -175,7 +175,8 @@ func (k *Keyring) Unwrap(id string, wrapped []byte) (DataKey, error) {
 	return k.unwrap(KindS3, id, "", wrapped)
 }
 
-// unwrap tries each key with an id. The keyring may be nil.
+// unwrap decrypts a data key. Several master keys can have the same id, so it tries each of them. The keyring may be
+// nil.
 func (k *Keyring) unwrap(kind, id, encryptionContext string, wrapped []byte) (key DataKey, err error) {
 	first, name := k.kmsKey(id)
 	if first == nil {
@@ -237,6 +238,7 @@ func (k *Keyring) Open(kind, id, encryptionContext string, wrapped []byte) (Data
 	case errors.Is(err, ErrUnknownKey):
 		return key, errors.New("no key has this id")
 	case err != nil:
+		// The keyring has a key with this id, but it is not the one that wrapped the data key.
 		return key, errors.New("another key has this id")
 	}
 	return key, nil

@@ -120,8 +120,9 @@ func (v *Vault) Wrap(ctx context.Context, keyID, encryptionContext string, key D
 	return w, fmt.Errorf("sse: the key %q keeps changing in Vault", w.KeyID)
 }
 
-// NeedsOperator reports whether Wrap has failed for a reason that no client can cause. Clients may name keys that do
-// not exist or are forbidden, but a refusal of the default key, or of a key that has worked, points to the token.
+// NeedsOperator reports whether an error of Wrap is a problem for the operator, and not the mistake of a client.
+// Clients may name keys that do not exist or are forbidden. But the default key must exist, and a refusal of that key,
+// or of one that has worked before, points to the gateway's Vault token.
 func (v *Vault) NeedsOperator(keyID string, err error) bool {
 	name := VaultKeyName(keyID)
 	_, hasWorked := v.checksums.Load(name)

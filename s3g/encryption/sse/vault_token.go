@@ -47,6 +47,7 @@ func (v *Vault) KeepToken(ctx context.Context) {
 			pause = min(pause, left/3)
 		}
 		due = time.Now().Add(pause)
+		// Expiring reads this copy, to warn the operator.
 		v.token.Store(new(state))
 	}
 }

@@ -33,7 +33,7 @@ func (s Handlers) ChangesInPlace(h request.Handler) request.Handler {
 // remain unchanged.
 func (s Handlers) changeImported(w http.ResponseWriter, r *request.Request, on *request.Resource,
 	src client.KeyRef) error {
-	o, err := s.CopyOptions(r, on)
+	requested, err := s.CopyOptions(r, on)
 	if err != nil {
 		return err
 	}
@@ -49,23 +49,23 @@ func (s Handlers) changeImported(w http.ResponseWriter, r *request.Request, on *
 		return s.Access.Decide(r, on,
 			access.Need{Action: action, Bucket: current.Bucket, Ref: src, Object: &current, Gives: &to})
 	}
-	if !maps.Equal(current.Meta.Tags, o.Meta.Tags) {
-		if err := allowChange("s3:PutObjectTagging", request.Gives{Tags: o.Meta.Tags}); err != nil {
+	if !maps.Equal(current.Meta.Tags, requested.Meta.Tags) {
+		if err := allowChange("s3:PutObjectTagging", request.Gives{Tags: requested.Meta.Tags}); err != nil {
 			return err
 		}
-		if _, err := s.Store.SetObjectTags(r.Context(), src, o.Meta.Tags, r.ExpectedOwner(on)); err != nil {
+		if _, err := s.Store.SetObjectTags(r.Context(), src, requested.Meta.Tags, r.ExpectedOwner(on)); err != nil {
 			return s.Access.ChangeError(r, on, err)
 		}
 	}
 	var locks []client.LockChange
-	if wanted := o.Retention; wanted != nil {
+	if wanted := requested.Retention; wanted != nil {
 		if current.Retention == nil || *current.Retention != *wanted {
 			bypass := s.Access.MayBypass(r, on, src)
 			locks = append(locks, client.LockChange{Retention: wanted, BypassGovernance: bypass})
 		}
 	}
-	if r.Header.Get(request.LegalHoldHeader) != "" && o.LegalHold != current.LegalHold {
-		locks = append(locks, client.LockChange{LegalHold: o.LegalHold})
+	if r.Header.Get(request.LegalHoldHeader) != "" && requested.LegalHold != current.LegalHold {
+		locks = append(locks, client.LockChange{LegalHold: requested.LegalHold})
 	}
 	for _, lock := range locks {
 		action := "s3:PutObjectLegalHold"

@@ -40,8 +40,9 @@ type original struct {
 // originalKey is the key of the original in the context of requests that import a version.
 type originalKey struct{}
 
-// KeepsOriginal returns the handler for requests that can import a version. Those need the permission action:
-// a date in the past can make lifecycle rules delete the object, or end its default retention.
+// KeepsOriginal wraps the handler h so that an imported version keeps the id, the date and the ETag of its original. An
+// import needs the permission that action names, because a date in the past can make lifecycle rules delete the object,
+// or end its default retention.
 func (s Handlers) KeepsOriginal(action string, h request.Handler) request.Handler {
 	return func(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 		from := new(original)
@@ -56,7 +57,8 @@ func (s Handlers) KeepsOriginal(action string, h request.Handler) request.Handle
 			r.Imports = true
 			r.Request = r.WithContext(client.AsReplica(r.Context(), isReplication(r.Header)))
 		}
-		// An ordinary request needs this too, because it can complete an upload that an import has begun.
+		// A caller who may not delete a version must not replace it either. This also applies to an ordinary request,
+		// which can complete an upload that an import has begun.
 		if from.keeps, err = s.mustKeep(r, on, from.version); err != nil {
 			return err
 		}
@@ -109,9 +111,8 @@ func readOriginal(r *request.Request) (*original, error) {
 	return o, nil
 }
 
-// allowImport decides whether the caller may write or delete a version with the properties of the original. A
-// date in the past can end the default retention of the bucket, and a delete marker with an id hides the
-// current version.
+// allowImport decides whether the caller may import a version or a deletion. Besides action, the caller needs the
+// rights for its side effects.
 func (s Handlers) allowImport(r *request.Request, on *request.Resource, action string) error {
 	if !s.Access.Secure {
 		return nil
@@ -126,8 +127,10 @@ func (s Handlers) allowImport(r *request.Request, on *request.Resource, action s
 	hasDefaultRetention := b.ObjectLock != nil && b.ObjectLock.Mode != ""
 	switch {
 	case action == "s3:ReplicateDelete" && r.Header.Get(api.SourceMarkerHeader) == "true":
+		// An imported delete marker hides the current version, like an ordinary deletion.
 		return s.Access.Decide(r, on, access.Need{Action: "s3:DeleteObject", Bucket: b, Ref: r.CurrentRef()})
 	case action == "s3:ReplicateObject" && hasDefaultRetention:
+		// The default retention counts from the object's date, so a date in the past can end it.
 		return s.Access.AllowNew(r, on, access.Need{Action: "s3:PutObjectRetention"})
 	}
 	return nil

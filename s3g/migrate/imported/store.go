@@ -17,13 +17,15 @@ func originalOf(ctx context.Context) *original {
 	return o
 }
 
-// PutObject implements storage.Objects.
+// PutObject implements storage.Objects. An imported object keeps the date, the version id and the ETag of its original.
 func (s *Store) PutObject(ctx context.Context, ref client.KeyRef, body io.Reader,
 	o client.PutOptions) (client.Object, error) {
 	if from := originalOf(ctx); from != nil {
 		o.Modified = from.modified
 		o.VersionID = from.version
+		// A caller who may not delete a version must not replace it by importing another one with its id.
 		o.Condition.KeepVersions = from.keeps
+		// Finish supplies the ETag after the body has been read, so the original's ETag is put in there.
 		finish := o.Finish
 		o.Finish = func(n int64) (client.Digests, error) {
 			digests, err := finish(n)

@@ -24,10 +24,10 @@ type bucketImport struct {
 	name string
 
 	// The source:
-	versioning string // its status; "": it has never had versions
-	versioned  bool   // versioning is not ""
-	locked     bool   // it has an object lock
-	gone       bool   // it does not have the bucket
+	versioning     string // its status; "": it has never had versions
+	versioned      bool   // versioning is not ""
+	locked         bool   // it has an object lock
+	goneFromSource bool   // it does not have the bucket
 	// minioRules means that ACLs have no effect at the source, and bucket policies none for users.
 	minioRules bool
 
@@ -52,14 +52,15 @@ func (b *bucketImport) keepFork(ctx context.Context) (bool, error) {
 	}
 	d := b.difference(Kept)
 	d.Reason = "it is a fork"
-	if !b.gone { // the source has a bucket with this name, which cannot be copied
+	if !b.goneFromSource { // the source has a bucket with this name, which cannot be copied
 		d.Kind = Missing
 		d.Reason = "a fork has its name here; delete the fork"
 	}
-	return true, b.found(ctx, d, nil)
+	return true, b.fixOrReport(ctx, d, nil)
 }
 
-// prepare compares what must be there before the first object, so that clients can use the bucket while it is copied.
+// prepare reads the properties of the source's bucket, creates the destination's bucket, and compares the settings that
+// must be there before the first object. Clients can then use the bucket while it is copied.
 func (b *bucketImport) prepare(ctx context.Context) error {
 	versioning, err := b.settings.setting(ctx, b.name, "versioning")
 	if err != nil {
@@ -72,6 +73,7 @@ func (b *bucketImport) prepare(ctx context.Context) error {
 	if b.minioRules, err = b.hasMinIORules(ctx); err != nil {
 		return fmt.Errorf("read the public access block of the source: %w", err)
 	}
+	// The two flags in the progress tell the operator what the import may have missed. ACLs have no effect on MinIO.
 	if !b.minioRules {
 		b.progress.MayHaveACLs.Store(true)
 	}
@@ -85,20 +87,22 @@ func (b *bucketImport) prepare(ctx context.Context) error {
 	if err := b.prepareDestination(ctx); err != nil {
 		return err
 	}
-	first, _ := bucketsetting.Imported()
-	return b.compareSettings(ctx, first)
+	beforeObjects, _ := bucketsetting.Imported()
+	return b.compareSettings(ctx, beforeObjects)
 }
 
-// prepareDestination creates the bucket if it is missing, and turns on its protection. The check changes nothing.
+// prepareDestination creates the bucket if it is missing, and gives it the source's versioning and object lock. The
+// checking pass changes nothing.
 func (b *bucketImport) prepareDestination(ctx context.Context) (err error) {
 	if b.exists, err = b.to.Core.BucketExists(ctx, b.name); err != nil {
 		return err
 	}
 	if !b.exists {
-		if err := b.found(ctx, b.difference(Missing), func() error { return b.create(ctx) }); err != nil {
+		if err := b.fixOrReport(ctx, b.difference(Missing), func() error { return b.create(ctx) }); err != nil {
 			return err
 		}
 	} else if b.Restore && !b.checking {
+		// Whatever the destination has is newer than a backup, so a restore fills only a bucket that it has created.
 		return b.refuseExisting()
 	}
 	if b.checking || !b.exists { // a failure of create is left for the check to report
@@ -120,19 +124,21 @@ func (b *bucketImport) create(ctx context.Context) error {
 // enableProtection gives the bucket the versioning and the object lock of the source, if it has none. Clients that
 // use it already need them, and so do the copies. The default retention follows after the objects.
 func (b *bucketImport) enableProtection(ctx context.Context) error {
-	now, err := b.to.setting(ctx, b.name, "versioning")
+	versioningHere, err := b.to.setting(ctx, b.name, "versioning")
 	if err != nil {
 		return err
 	}
-	lockNeedsVersioning := b.locked && versioningStatus(now) != minio.Enabled
-	lacksVersioning := now == nil || lockNeedsVersioning
+	lockNeedsVersioning := b.locked && versioningStatus(versioningHere) != minio.Enabled
+	lacksVersioning := versioningHere == nil || lockNeedsVersioning
 	if b.versioned && lacksVersioning {
-		now = versioningDocument(b.versioning)
-		if err := b.to.set(ctx, b.name, "versioning", now); err != nil {
+		versioningHere = versioningDocument(b.versioning)
+		if err := b.to.set(ctx, b.name, "versioning", versioningHere); err != nil {
 			return err
 		}
 	}
-	b.suspended = b.versioned && versioningStatus(now) == minio.Suspended
+	// b.versioned and b.locked describe the source. b.suspended and b.retains record the state of the destination, for
+	// the copying of objects.
+	b.suspended = b.versioned && versioningStatus(versioningHere) == minio.Suspended
 	lock, err := b.to.setting(ctx, b.name, "object-lock")
 	b.retains = hasDefaultRetention(lock)
 	lacksLock := b.locked && lock == nil
@@ -160,30 +166,31 @@ func (b *bucketImport) compare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, last := bucketsetting.Imported()
-	return b.compareSettings(ctx, last)
+	_, afterObjects := bucketsetting.Imported()
+	return b.compareSettings(ctx, afterObjects)
 }
 
-// compareObjects compares the keys of both stores and those in the file of keys, several at a time.
+// compareObjects compares all keys that either store lists, several at a time. It then compares the keys in the file
+// b.Keys, in which the operator names objects that the source's listings hide.
 func (b *bucketImport) compareObjects(ctx context.Context) error {
 	g, gctx := errgroup.WithContext(ctx)
 	g.SetLimit(b.Threads)
-	// unlisted looks up a key in both stores. The source must have the keys that are named in the file.
-	unlisted := func(key string, named bool) {
+	// This is for the keys that the source's listing lacks. Only those from the file must exist at the source.
+	lookUpAndCompare := func(key string, mustBeAtSource bool) {
 		g.Go(func() error {
 			o := objectImport{bucketImport: b, key: key}
 			source, here, err := b.find(gctx, key)
-			missing := named && source == nil
+			missing := mustBeAtSource && source == nil
 			if err == nil && missing {
 				err = errors.New("the source does not have this key")
 			}
 			if err != nil {
-				return b.unchecked(gctx, o.difference("", version{}), err)
+				return b.reportOrStop(gctx, o.difference(kindUnknown, version{}), err)
 			}
 			return b.compareObject(gctx, key, source, here)
 		})
 	}
-	onlyAtDestination := func(key string) { unlisted(key, false) }
+	onlyAtDestination := func(key string) { lookUpAndCompare(key, false) }
 	listed := func(o object, here []version) {
 		g.Go(func() error { return b.compareObject(gctx, o.key, o.versions, here) })
 	}
@@ -193,7 +200,7 @@ func (b *bucketImport) compareObjects(ctx context.Context) error {
 	}
 	g, gctx = errgroup.WithContext(ctx) // Wait has canceled the first context
 	g.SetLimit(b.Threads)
-	err = b.eachKey(gctx, func(key string) { unlisted(key, true) })
+	err = b.eachKey(gctx, func(key string) { lookUpAndCompare(key, true) })
 	return cmp.Or(g.Wait(), err)
 }
 
@@ -202,7 +209,7 @@ func (b *bucketImport) eachListed(ctx context.Context, unlisted func(key string)
 	listed func(o object, here []version)) error {
 	here := newFinder(ctx, b.to, b.name, unlisted)
 	defer here.stop()
-	if b.gone {
+	if b.goneFromSource {
 		return here.finish()
 	}
 	for o, err := range b.from.objects(ctx, b.name, "", b.versioned) {
@@ -236,11 +243,11 @@ func (b *bucketImport) eachKey(ctx context.Context, f func(key string)) error {
 
 // find returns the versions of a key in both stores.
 func (b *bucketImport) find(ctx context.Context, key string) (source, here []version, err error) {
-	if !b.gone {
+	if !b.goneFromSource {
 		source, err = b.from.find(ctx, b.name, key, b.versioned)
 	}
 	if err == nil {
-		here, err = b.to.listed(ctx, b.name, key, true)
+		here, err = b.to.listed(ctx, b.name, key, withVersions)
 	}
 	return source, here, err
 }
@@ -249,22 +256,23 @@ func (b *bucketImport) find(ctx context.Context, key string) (source, here []ver
 func (im *importer) extraBuckets(ctx context.Context, atSource []string) error {
 	buckets, err := im.to.Core.ListBuckets(ctx)
 	if err != nil {
-		return im.unchecked(ctx, Difference{Subject: "list of buckets"}, err)
+		return im.reportOrStop(ctx, Difference{Subject: "list of buckets"}, err)
 	}
 	for _, bucket := range buckets {
 		if slices.Contains(atSource, bucket.Name) {
 			continue
 		}
-		b := &bucketImport{importer: im, name: bucket.Name, versioned: true, gone: true}
-		if err := im.unchecked(ctx, b.difference(""), b.notAtSource(ctx)); err != nil {
+		b := &bucketImport{importer: im, name: bucket.Name, versioned: true, goneFromSource: true}
+		if err := im.reportOrStop(ctx, b.difference(kindUnknown), b.notAtSource(ctx)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// notAtSource handles a bucket that the source does not list. To remove it, it deletes the copies in it; what clients
-// have written stays, and then the bucket too.
+// notAtSource handles a bucket of the destination that the source does not list. If the options allow deletions, the
+// imported copies in it are deleted, and then the bucket. Objects that clients have written stay, and keep the bucket
+// from being deleted.
 func (b *bucketImport) notAtSource(ctx context.Context) error {
 	if fork, err := b.keepFork(ctx); fork || err != nil {
 		return err
@@ -272,7 +280,8 @@ func (b *bucketImport) notAtSource(ctx context.Context) error {
 	if hidden, err := b.from.Core.BucketExists(ctx, b.name); hidden || err != nil { // its list may omit buckets
 		return err
 	}
-	return b.found(ctx, b.difference(Extra), func() error {
+	return b.fixOrReport(ctx, b.difference(Extra), func() error {
+		// The source has no objects, so the comparison deletes every copy.
 		if err := b.compareObjects(ctx); err != nil {
 			return err
 		}

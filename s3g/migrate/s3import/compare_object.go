@@ -36,7 +36,7 @@ type objectImport struct {
 func (b *bucketImport) compareObject(ctx context.Context, key string, source, here []version) error {
 	o := &objectImport{bucketImport: b, key: key, source: source, here: here}
 	if !s3request.ValidText(key) {
-		return b.found(ctx, o.difference(Unsupported, version{}, "its key has a control character, "+
+		return b.fixOrReport(ctx, o.difference(Unsupported, version{}, "its key has a control character, "+
 			"or another one that XML does not allow. Rename it at the source"), nil)
 	}
 	err := o.compare(ctx)
@@ -51,17 +51,19 @@ func (b *bucketImport) compareObject(ctx context.Context, key string, source, he
 			err = o.compare(ctx)
 		}
 	}
-	if !b.checking || b.DryRun { // progress is counted only in the pass that runs first
+	// Progress is counted in only one pass: the copying pass or, in a dry run, the check. Present counts the versions
+	// that needed no copy.
+	if !b.checking || b.DryRun {
 		b.progress.Present.Add(int64(max(len(source)-len(o.copies), 0)))
 		b.progress.PresentBytes.Add(max(sizeOf(source)-sizeOf(o.copies), 0))
 	}
-	return b.unchecked(ctx, o.difference("", version{}), err)
+	return b.reportOrStop(ctx, o.difference(kindUnknown, version{}), err)
 }
 
 // difference returns a difference of a version. It omits the id "null" where that version is the whole object.
 func (o *objectImport) difference(kind string, v version, what ...string) Difference {
 	subject := "object " + printable(o.name+"/"+o.key)
-	sourceHasVersions := o.versioned && !o.gone
+	sourceHasVersions := o.versioned && !o.goneFromSource
 	hasVersions := sourceHasVersions || len(o.here) > 1
 	needsID := v.ID != "null" || hasVersions
 	if v.Marker {
@@ -72,73 +74,81 @@ func (o *objectImport) difference(kind string, v version, what ...string) Differ
 	return Difference{Kind: kind, Subject: subject, Reason: strings.Join(what, ", "), Bucket: o.name}
 }
 
-// compare pairs each version of the source with its copy, and handles the versions that only one store has.
+// compare pairs each version of the source with its copy, and handles the versions that only one store has. o.source
+// and o.here list the versions at the source and at the destination, the oldest first.
 func (o *objectImport) compare(ctx context.Context) error {
-	others := slices.Clone(o.here)
+	candidates := slices.Clone(o.here)
 	// If the source has no versions, only the newest version here corresponds to its object.
-	if n := len(others) - 1; !o.versioned && n > 0 {
-		if err := o.compareHistory(ctx, others[:n]); err != nil {
+	if n := len(candidates) - 1; !o.versioned && n > 0 {
+		if err := o.compareHistory(ctx, candidates[:n]); err != nil {
 			return err
 		}
-		others = others[n:]
+		candidates = candidates[n:]
 	}
-	unpaired := map[string]int{} // indexes in others, by version id
-	for i, v := range others {
-		unpaired[versionid.Dashed(v.ID)] = i // the original of a restored source has the same ids, without dashes
+	unpaired := map[string]int{} // indexes in candidates, by version id
+	for i, v := range candidates {
+		// Copies have ids with dashes. But if the source is a restored backup of the destination, the versions here
+		// have the same ids without dashes.
+		unpaired[versionid.Dashed(v.ID)] = i
 	}
-	misplaced := o.misplaced(unpaired)
+	misorderedSeconds := o.misplaced(unpaired)
 	// The newest version is copied first, so that clients never get an older one as the current version.
 	newest := max(len(o.source)-1, 0)
 	for _, v := range slices.Concat(o.source[newest:], o.source[:newest]) {
 		i, found := unpaired[destinationID(v.ID)]
+		// Without versions, ids mean nothing, and the only candidate is the counterpart.
 		if !o.versioned {
 			i = 0
-			found = len(others) > 0
+			found = len(candidates) > 0
 		}
 		var err error
 		if found {
-			err = o.compareVersion(ctx, v, others[i], misplaced[second(v.Date).Unix()])
-			delete(unpaired, versionid.Dashed(others[i].ID))
+			err = o.compareVersion(ctx, v, candidates[i], misorderedSeconds[wholeSeconds(v.Date).Unix()])
+			delete(unpaired, versionid.Dashed(candidates[i].ID))
 		} else {
-			err = o.found(ctx, o.difference(Missing, v), func() error { return o.copy(ctx, v) })
+			err = o.fixOrReport(ctx, o.difference(Missing, v), func() error { return o.copy(ctx, v) })
 		}
 		if err != nil {
 			return err
 		}
 	}
 	for _, i := range slices.Sorted(maps.Values(unpaired)) {
-		isHistory := others[i].Marker && !o.versioned
-		if err := o.onlyHere(ctx, others[i], isHistory); err != nil {
+		// A source without versions shows no delete markers, so a client's marker here is no difference.
+		isHistory := candidates[i].Marker && !o.versioned
+		if err := o.onlyHere(ctx, candidates[i], isHistory); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// compareHistory handles the older versions at the destination if the source has no versions. Those of clients are the
-// destination's own history. Copies are extra, except that of the source's object, which a client has replaced.
+// compareHistory handles the destination's older versions of an object if the source has no versions. A version that
+// equals the source's object stays: it is the copy, which a client has overwritten since. Other copies are extra, and
+// the versions that clients have written are no difference.
 func (o *objectImport) compareHistory(ctx context.Context, older []version) error {
 	for _, v := range older {
 		if slices.ContainsFunc(o.source, func(s version) bool {
-			return s.SameContent(v) && second(s.Date).Equal(second(v.Date))
+			return s.SameContent(v) && wholeSeconds(s.Date).Equal(wholeSeconds(v.Date))
 		}) {
 			continue
 		}
-		if err := o.onlyHere(ctx, v, true); err != nil {
+		const isHistory = true
+		if err := o.onlyHere(ctx, v, isHistory); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// misplaced returns the seconds, in Unix time, within which the destination has versions in another order than the
-// source. indexes are the positions of the destination's versions by their ids.
+// misplaced finds the versions that have the same date, to the second, and are in another order at the destination than
+// at the source. It returns these dates in Unix time. indexes has the positions of the destination's versions by their
+// ids.
 func (o *objectImport) misplaced(indexes map[string]int) map[int64]bool {
 	wrong := map[int64]bool{}
 	last := map[int64]int{} // for each second, the position of the previous version
 	for _, v := range o.source {
 		if i, found := indexes[destinationID(v.ID)]; found {
-			at := second(v.Date).Unix()
+			at := wholeSeconds(v.Date).Unix()
 			if i < last[at] {
 				wrong[at] = true
 			}
@@ -160,11 +170,13 @@ func destinationID(id string) string {
 	return uuid.NewSHA1(uuid.NameSpaceURL, []byte(id)).String()
 }
 
-// second returns t without fractions, which not every store has.
-func second(t time.Time) time.Time { return t.Truncate(time.Second) }
+// wholeSeconds returns t without fractions, which not every store has.
+func wholeSeconds(t time.Time) time.Time { return t.Truncate(time.Second) }
 
-// compareVersion compares a version of the source with its counterpart at the destination.
+// compareVersion compares the source's version v with its counterpart here at the destination. misplaced says that the
+// counterpart is in the wrong order among the versions with the same date.
 func (o *objectImport) compareVersion(ctx context.Context, v, here version, misplaced bool) error {
+	// The other properties matter only if the content is the same, and a delete marker has none.
 	want, have, err := o.readBoth(ctx, v, here, v.SameContent(here) && !v.Marker)
 	if err != nil {
 		return err
@@ -178,36 +190,39 @@ func (o *objectImport) compareVersion(ctx context.Context, v, here version, misp
 		outdated = want.FixedDifferences(have)
 		different, fixes = o.changeable(ctx, want, have)
 	}
+	// Replica marks the versions that an import or a replication has written. All others come from clients.
 	identical := outdated == nil && different == nil
 	switch {
 	case !have.Replica && identical: // another tool has copied it
 		return nil
-	case !have.Replica && !second(here.Date).Before(second(v.Date)):
-		return o.found(ctx, o.difference(Kept, v, "a client has written a newer one to Mini Ozone"), nil)
-	case !second(here.Date).Equal(second(v.Date)):
+	case !have.Replica && !wholeSeconds(here.Date).Before(wholeSeconds(v.Date)):
+		return o.fixOrReport(ctx, o.difference(Kept, v, "a client has written a newer one to Mini Ozone"), nil)
+	case !wholeSeconds(here.Date).Equal(wholeSeconds(v.Date)):
 		outdated = append(outdated, "date")
 	case misplaced:
 		outdated = append(outdated, "order")
 	}
 	if different != nil { // first, because a lock keeps a version from being replaced
-		err = o.found(ctx, o.difference(Different, v, different...), func() error { return o.update(ctx, fixes) })
+		err = o.fixOrReport(ctx, o.difference(Different, v, different...), func() error { return o.update(ctx, fixes) })
 	}
 	if err == nil && outdated != nil {
-		err = o.found(ctx, o.difference(Outdated, v, outdated...), func() error { return o.copy(ctx, v) })
+		err = o.fixOrReport(ctx, o.difference(Outdated, v, outdated...), func() error { return o.copy(ctx, v) })
 	}
 	return err
 }
 
-// readBoth reads the properties of the destination's version, and if all is set, those of the source's and the tags.
-func (o *objectImport) readBoth(ctx context.Context, v, here version, all bool) (want, have version, err error) {
+// readBoth reads the properties of the destination's version here into have. If inFull is set, it also reads those of
+// the source's version v into want, and the tags of both.
+func (o *objectImport) readBoth(ctx context.Context, v, here version, inFull bool) (want, have version, err error) {
 	err = o.patience.retry(ctx, func() (err error) {
-		if have, err = o.to.head(ctx, here); err != nil || !all {
+		if have, err = o.to.head(ctx, here); err != nil || !inFull {
 			return err
 		}
 		if want, err = o.from.head(ctx, v); err != nil {
 			return err
 		}
-		// Not every store says that there are tags, and none says so to a key that may not read them.
+		// Not every store says in a HEAD that there are tags, and none says so to an access key that may not read them.
+		// So if either store reports tags, both are asked for them.
 		tagged := want.Tagged || have.Tagged
 		want.Tagged = tagged
 		have.Tagged = tagged
@@ -216,7 +231,8 @@ func (o *objectImport) readBoth(ctx context.Context, v, here version, all bool) 
 	return want, have, err
 }
 
-// changeable names the differences that can be removed without writing a version again, with the requests for it.
+// changeable compares the properties that can be changed without writing a version again: legal hold, retention and
+// tags. For each one that differs, it returns the name, and a function that fixes it at the destination.
 func (o *objectImport) changeable(ctx context.Context, want, have version) (names []string, fixes []func() error) {
 	add := func(name string, fix func() error) {
 		names = append(names, name)
@@ -234,11 +250,13 @@ func (o *objectImport) changeable(ctx context.Context, want, have version) (name
 			o.report(note)
 		}
 	}
+	// At drops a retention that has expired or is about to, which therefore equals none.
 	now := time.Now()
 	wanted := want.Retention.At(now)
 	actual := have.Retention.At(now)
-	if wanted.Mode != actual.Mode || !second(wanted.Until).Equal(second(actual.Until)) {
-		add("retention", func() error { return o.to.SetRetention(ctx, have, wanted, true) })
+	if wanted.Mode != actual.Mode || !wholeSeconds(wanted.Until).Equal(wholeSeconds(actual.Until)) {
+		const bypassGovernance = true
+		add("retention", func() error { return o.to.SetRetention(ctx, have, wanted, bypassGovernance) })
 	}
 	if !maps.Equal(want.Tags, have.Tags) {
 		add("tags", func() error { return o.to.SetTags(ctx, have, want.Tags) })
@@ -257,23 +275,25 @@ func (o *objectImport) update(ctx context.Context, fixes []func() error) (err er
 	return err
 }
 
-// onlyHere handles a version that the listing of the source lacks. A copy from an earlier import is extra. A version
-// that a client has written is kept, and is reported unless it is part of the destination's own history.
-func (o *objectImport) onlyHere(ctx context.Context, v version, history bool) error {
-	_, have, err := o.readBoth(ctx, v, v, false)
+// onlyHere handles a version of the destination that the source's listing lacks. A copy from an earlier import (a
+// Replica) is extra. A version that a client has written is kept, and is reported unless isHistory says that it belongs
+// to the destination's own history.
+func (o *objectImport) onlyHere(ctx context.Context, v version, isHistory bool) error {
+	const inFull = false // reads only the destination's version
+	_, have, err := o.readBoth(ctx, v, v, inFull)
 	switch {
 	case err != nil:
 		return err
-	case !have.Replica && history:
+	case !have.Replica && isHistory:
 		return nil
 	case !have.Replica:
-		return o.found(ctx, o.difference(Kept, v, WrittenByClient), nil)
+		return o.fixOrReport(ctx, o.difference(Kept, v, WrittenByClient), nil)
 	}
 	// The listing is not proof enough for a deletion: those of MinIO hide some keys.
 	if hidden, err := o.sourceHas(ctx, v); hidden || err != nil {
 		return err
 	}
-	return o.found(ctx, o.difference(Extra, v), func() error {
+	return o.fixOrReport(ctx, o.difference(Extra, v), func() error {
 		have.ETag = v.ETag // the version must be the one that was listed
 		return o.patience.retry(ctx, func() error { return o.remove(ctx, have) })
 	})
@@ -300,7 +320,8 @@ func (o *objectImport) sourceHas(ctx context.Context, v version) (found bool, er
 // remove deletes a copy by its id, because the destination may keep versions even if the source does not. With
 // Overwrite it lifts the locks that can be lifted, as someone must have done at the source.
 func (o *objectImport) remove(ctx context.Context, v version) error {
-	// A client may replace the null version meanwhile, even by one with the same ETag. That of a marker is empty.
+	// A client may replace the version with the id "null" meanwhile, even by one with the same ETag, and a delete
+	// marker has no ETag at all. So the deletion depends on the date too.
 	h := http.Header{"If-Match": {quoted(v.ETag)}}
 	h.Set("X-Amz-If-Match-Last-Modified-Time", v.Date.Format(http.TimeFormat))
 	if o.Overwrite && v.Retention.Mode == governance {

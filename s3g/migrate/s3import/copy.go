@@ -20,12 +20,14 @@ func (o *objectImport) copy(ctx context.Context, v version) (err error) {
 	if o.versioned {
 		c.newID = destinationID(v.ID)
 	} else {
+		// Without versions the copy overwrites the object, so it must fail if a client has written one meanwhile.
 		c.guard = onlyAfter(o.here)
 	}
 	switch {
 	case v.Marker:
 		err = o.patience.retry(ctx, func() error { return o.to.PutMarker(ctx, c.atDestination(v)) })
 	case isMD5(v.ETag): // the ETag of a multipart object has a suffix
+		// An ETag may only look like an MD5, as with SSE-KMS. A multipart copy works without a digest.
 		if err = o.copyWhole(ctx, c); errors.Is(err, errNoDigest) {
 			err = o.copyMultipart(ctx, c)
 		}
@@ -37,6 +39,8 @@ func (o *objectImport) copy(ctx context.Context, v version) (err error) {
 	}
 	o.copies = append(o.copies, v)
 	o.progress.Copied.Add(1)
+	// A copy without a retention was written with a placeholder retention, so that it would not get the bucket's
+	// default. That placeholder is removed now.
 	if v.Marker || !o.needsPlaceholders() {
 		return nil
 	}
@@ -113,7 +117,7 @@ func orChanged(err error) error {
 
 // copyWhole copies a version with one PUT.
 func (b *bucketImport) copyWhole(ctx context.Context, c copied) error {
-	return b.transfer(ctx, func() error { return b.whole(ctx, c) })
+	return b.transfer(ctx, func() error { return b.tryCopyWhole(ctx, c) })
 }
 
 // transfer calls f, which copies bytes, when a slot is free, and again after temporary errors.
@@ -135,9 +139,9 @@ func isMD5(etag string) bool {
 // errNoDigest means that the source has no digest with which the content of an object could be verified.
 var errNoDigest = errors.New("the source has no digest of the object")
 
-// whole copies an object with one GET and one PUT. The destination compares the content with the
+// tryCopyWhole copies an object with one GET and one PUT. The destination compares the content with the
 // source's digest of it.
-func (b *bucketImport) whole(ctx context.Context, c copied) error {
+func (b *bucketImport) tryCopyWhole(ctx context.Context, c copied) error {
 	resp, err := b.get(ctx, c.Request(http.MethodGet, ""), c.ETag)
 	if err != nil {
 		return err
@@ -154,12 +158,16 @@ func (b *bucketImport) whole(ctx context.Context, c copied) error {
 	if isMD5(c.ETag) && !opaqueETag(resp.Header) {
 		body.MD5 = c.ETag
 	} else if v.Checksum.Value == "" || v.Checksum.Composite {
+		// There is neither an MD5 nor a checksum of the whole content. A composite checksum covers only the original
+		// parts.
 		return errNoDigest
 	}
+	// c.guard has the conditions that keep the PUT from replacing what a client has written meanwhile.
 	return orChanged(b.count(body, func(body s3client.Body) error { return b.to.Put(ctx, v, body, c.guard) }))
 }
 
-// count passes a body to put, and counts its bytes.
+// count passes a body to put, and adds its bytes to the progress. If put fails because the source could not be read,
+// the error names the source.
 func (b *bucketImport) count(body s3client.Body, put func(s3client.Body) error) error {
 	counted := &countingReader{r: body.Reader, total: &b.progress.CopiedBytes}
 	body.Reader = counted

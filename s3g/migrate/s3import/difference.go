@@ -27,6 +27,9 @@ const (
 	Note    = "note"
 )
 
+// kindUnknown is for a Difference that only names its subject, and gets its kind if the comparison fails.
+const kindUnknown = ""
+
 // WrittenByClient is the reason of a Kept version that replaces nothing that the source has.
 const WrittenByClient = "a client has written it to Mini Ozone"
 
@@ -87,22 +90,25 @@ func (im *importer) mayFix(d Difference) bool {
 	return true
 }
 
-// found handles a difference: the first pass of an import calls fix if the options allow it, and the check reports
-// the difference. fix is nil if nothing can remove it. The error is errChanged, or means that the import must stop.
-func (im *importer) found(ctx context.Context, d Difference, fix func() error) error {
+// fixOrReport handles a difference between the stores. An import compares twice: the first pass calls fix if the
+// options allow it, and the second pass (im.checking) reports what is left. fix is nil if nothing can remove the
+// difference. The error is errChanged if the object must be compared again; any other error stops the import.
+func (im *importer) fixOrReport(ctx context.Context, d Difference, fix func() error) error {
 	d.Accepted = accepted(im.Accept, d)
-	fixes := fix != nil && im.mayFix(d)
+	shouldFix := fix != nil && im.mayFix(d)
 	switch {
 	case im.checking:
-		if why := im.whyLeft(d, fixes); why != "" {
+		if why := im.whyLeft(d, shouldFix); why != "" {
 			d.Reason = strings.TrimPrefix(d.Reason+"; "+why, "; ")
 		}
 		im.report(d)
-	case fixes:
+	case shouldFix:
 		if err := fix(); err != nil {
+			// The second pass will find the difference again, and show this reason.
 			im.remember(d, s3client.Describe(err))
-			return im.fatal(ctx, err)
+			return im.stopIfFatal(ctx, err)
 		}
+		// A deletion is reported at once, because the second pass cannot see it.
 		if d.Kind == Extra {
 			d.Kind = Deleted
 			im.report(d)
@@ -111,32 +117,37 @@ func (im *importer) found(ctx context.Context, d Difference, fix func() error) e
 	return nil
 }
 
-// unchecked handles the error of a comparison, if there is one. It returns an error if the import must stop.
-func (im *importer) unchecked(ctx context.Context, d Difference, err error) error {
+// reportOrStop handles the error of comparing the subject of d, if there is one. Usually the subject is reported as
+// Unchecked, and the import goes on. It returns an error only if the import must stop.
+func (im *importer) reportOrStop(ctx context.Context, d Difference, err error) error {
 	// The stores answer with errors of S3. An *ozerr.Error is an earlier decision to stop the import.
 	if _, stopped := errors.AsType[*ozerr.Error](err); err == nil || stopped {
 		return err
 	}
-	if stop := im.fatal(ctx, err); stop != nil && !errors.Is(stop, errChanged) {
+	// An object that keeps changing (errChanged) is no reason to stop.
+	if stop := im.stopIfFatal(ctx, err); stop != nil && !errors.Is(stop, errChanged) {
 		return stop
 	}
 	d.Kind = Unchecked
 	d.Reason = s3client.Describe(err)
-	return im.found(ctx, d, nil)
+	return im.fixOrReport(ctx, d, nil)
 }
 
-// fatal returns an error if err means that no other request can succeed either. It passes errChanged on.
-func (im *importer) fatal(ctx context.Context, err error) error {
+// stopIfFatal decides whether a failed request stops the import. It returns nil if other requests can still succeed.
+// errChanged is returned as it is, so that the caller compares the object again.
+func (im *importer) stopIfFatal(ctx context.Context, err error) error {
 	switch {
 	case ctx.Err() != nil:
-		return im.failed(im.to, ctx.Err())
+		return im.storeError(im.to, ctx.Err())
 	case errors.Is(err, errChanged):
 		return err
-	case hopeless(err): // find out which store refuses
+	case failsAllRequests(err):
+		// A store refuses the credentials, or is full. If both stores still list their buckets, the destination is
+		// blamed.
 		if down := im.reachable(ctx); down != nil {
 			return down
 		}
-		return im.failed(im.to, err)
+		return im.storeError(im.to, err)
 	case s3client.Status(err) == 0: // there was no response, so a store may be down
 		return im.reachable(ctx)
 	}
@@ -155,13 +166,15 @@ func (im *importer) remember(d Difference, why string) {
 	}
 }
 
-// whyLeft returns why the first pass has left a difference. fixes means that it would have tried to remove it.
+// whyLeft explains to the checking pass why the copying pass has not removed a difference, or returns "". fixes says
+// that the options allow removing it.
 func (im *importer) whyLeft(d Difference, fixes bool) string {
 	im.mu.Lock()
 	defer im.mu.Unlock()
 	if why, failed := im.failures[d.name()]; failed {
 		return why
 	}
+	// No failure is recorded. Unless the record is full, the copying pass has probably not seen this difference.
 	wouldHaveTried := fixes && !im.DryRun
 	allFailuresKnown := len(im.failures) < maxFailures
 	if wouldHaveTried && allFailuresKnown {

@@ -22,7 +22,7 @@ func (im *importer) compareUsers(ctx context.Context, zipped []byte) (err error)
 	if zipped != nil && err == nil {
 		err = im.sendUsers(ctx, zipped)
 	}
-	return im.unchecked(ctx, Difference{Subject: "users"}, err)
+	return im.reportOrStop(ctx, Difference{Subject: "users"}, err)
 }
 
 // exportUsers returns an export of the source, nil if it has no users.
@@ -71,7 +71,7 @@ func (im *importer) sendUsers(ctx context.Context, zipped []byte) error {
 	}
 	response, err := im.to.admin.Send(ctx, http.MethodPut, operation, query, zipped)
 	if isStatus(err, http.StatusBadRequest) { // as in open mode
-		return im.found(ctx, Difference{Kind: Unsupported, Subject: "users", Reason: err.Error()}, nil)
+		return im.fixOrReport(ctx, Difference{Kind: Unsupported, Subject: "users", Reason: err.Error()}, nil)
 	}
 	var result api.ImportResult
 	if err == nil {
@@ -83,6 +83,7 @@ func (im *importer) sendUsers(ctx context.Context, zipped []byte) error {
 	var removed, refused bool
 	for _, e := range result.Differences {
 		d := Difference{Kind: e.Kind, Subject: e.Entity + " " + printable(e.Name), Reason: e.Reason}
+		// The destination has already added and changed what it could. Only removing the extras is left to do.
 		var fix func() error
 		if e.Kind == Extra {
 			fix = func() error {
@@ -94,18 +95,19 @@ func (im *importer) sendUsers(ctx context.Context, zipped []byte) error {
 			refused = true
 			im.remember(d, e.Refusal)
 		}
-		if err := im.found(ctx, d, fix); err != nil {
+		if err := im.fixOrReport(ctx, d, fix); err != nil {
 			return err
 		}
 	}
-	if removed && refused { // the name of what was refused may be free now
+	// An entity may have been refused because an extra one had its name, so the import is repeated after a removal.
+	if removed && refused {
 		return im.sendUsers(ctx, zipped)
 	}
 	// The key with which the import reads the source is now a user here too, which the operator may not expect.
 	name := im.From.AccessKey
 	addedSourceUser := !im.DryRun && slices.Contains(result.Added.Users, name)
 	if addedSourceUser && name != im.To.AccessKey {
-		return im.found(ctx, Difference{Kind: Note, Subject: "on the user " + name,
+		return im.fixOrReport(ctx, Difference{Kind: Note, Subject: "on the user " + name,
 			Reason: "it has the same rights as at the source. Disable it if no application needs it"}, nil)
 	}
 	return nil

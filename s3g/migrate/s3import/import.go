@@ -136,7 +136,8 @@ func Run(ctx context.Context, o Options, p *Progress) error {
 	return err
 }
 
-// run calls compare for the first pass and for the check.
+// run calls compare twice: the first pass removes the differences, and the second pass reports those that are left. A
+// dry run has only the second pass.
 func (im *importer) run(compare func() error) error {
 	if !im.DryRun {
 		if err := compare(); err != nil {
@@ -165,7 +166,7 @@ func (im *importer) compareStores(ctx context.Context) error {
 	}
 	names, err := im.bucketNames(ctx)
 	if err != nil {
-		return im.failed(im.from, err)
+		return im.storeError(im.from, err)
 	}
 	if err := im.compareBuckets(ctx, names); err != nil {
 		return err
@@ -196,12 +197,12 @@ func (im *importer) compareBuckets(ctx context.Context, names []string) error {
 				prepared = append(prepared, b)
 			}
 		}
-		if err := im.unchecked(ctx, b.difference(""), err); err != nil {
+		if err := im.reportOrStop(ctx, b.difference(kindUnknown), err); err != nil {
 			return err
 		}
 	}
 	for _, b := range prepared {
-		if err := im.unchecked(ctx, b.difference(""), b.compare(ctx)); err != nil {
+		if err := im.reportOrStop(ctx, b.difference(kindUnknown), b.compare(ctx)); err != nil {
 			return err
 		}
 	}
@@ -216,15 +217,15 @@ func (im *importer) reachable(ctx context.Context) error {
 		}
 		_, err := s.Core.ListBuckets(ctx)
 		noResponse := err != nil && s3client.Status(err) == 0
-		if noResponse || hopeless(err) { // a key may lack the right to list buckets, and work all the same
-			return im.failed(s, err)
+		if noResponse || failsAllRequests(err) { // a key may lack the right to list buckets, and work all the same
+			return im.storeError(s, err)
 		}
 	}
 	return nil
 }
 
-// failed returns the error with which the import ends because of a store.
-func (im *importer) failed(s *store, err error) error {
+// storeError returns the error with which the import ends because of a store.
+func (im *importer) storeError(s *store, err error) error {
 	if errors.Is(err, context.Canceled) && im.Restore {
 		return ozerr.Wrap(ozerr.Canceled, err, "the restore was interrupted. If it has created the bucket, delete "+
 			"the bucket before you repeat the command")
@@ -233,12 +234,12 @@ func (im *importer) failed(s *store, err error) error {
 	}
 	code := ozerr.Unavailable
 	reason := s3client.Describe(err)
-	keysRefused := hopeless(err) && s3client.Status(err) == http.StatusForbidden
+	keysRefused := failsAllRequests(err) && s3client.Status(err) == http.StatusForbidden
 	switch {
 	case s == im.to && keysRefused:
 		code = ozerr.PermissionDenied
 		reason += " The keys for Mini Ozone come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
-	case hopeless(err):
+	case failsAllRequests(err):
 		code = ozerr.PermissionDenied
 	case s == im.to && s3client.Status(err) == 0:
 		reason += "; --endpoint is the address of Mini Ozone, such as http://localhost:9000 for \"ozone server\""

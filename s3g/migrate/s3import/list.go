@@ -23,6 +23,9 @@ func versionOf(bucket string, o *minio.ObjectInfo) version {
 		Marker: o.IsDeleteMarker}
 }
 
+// withVersions is the argument with which a listing shows all versions, and not only the current ones.
+const withVersions = true
+
 // objects lists a bucket in the order of its keys. A failure is the last element.
 func (s *store) objects(ctx context.Context, bucket, prefix string, versions bool) iter.Seq2[object, error] {
 	return func(yield func(object, error) bool) {
@@ -107,27 +110,29 @@ func (s *store) find(ctx context.Context, bucket, key string, versions bool) ([]
 // finder finds the objects of a bucket. If they are requested in the order of their keys, it
 // needs only one listing.
 type finder struct {
-	store   *store
-	bucket  string
-	next    func() (object, error, bool)
-	stop    func()
-	passed  func(key string) // is called for the keys that were not requested
-	current object           // the last one of the listing
-	taken   bool             // current was requested or passed
-	asked   string           // the last key that was requested
-	ended   bool
+	store     *store
+	bucket    string
+	next      func() (object, error, bool)
+	stop      func()
+	onSkipped func(key string) // is called for the keys that were not requested
+	current   object           // the last one of the listing
+	taken     bool             // current was requested or passed
+	asked     string           // the last key that was requested
+	ended     bool
 }
 
-func newFinder(ctx context.Context, s *store, bucket string, passed func(key string)) *finder {
-	f := &finder{store: s, bucket: bucket, passed: passed, taken: true}
-	f.next, f.stop = iter.Pull2(s.objects(ctx, bucket, "", true))
+func newFinder(ctx context.Context, s *store, bucket string, onSkipped func(key string)) *finder {
+	f := &finder{store: s, bucket: bucket, onSkipped: onSkipped, taken: true}
+	f.next, f.stop = iter.Pull2(s.objects(ctx, bucket, "", withVersions))
 	return f
 }
 
-// find returns the versions of a key, nil if it does not exist.
+// find returns the versions of a key, nil if it does not exist. It walks through one listing of the bucket, so keys
+// should be requested in ascending order.
 func (f *finder) find(ctx context.Context, key string) ([]version, error) {
-	if key < f.asked { // the listing of the source is not in order
-		return f.store.listed(ctx, f.bucket, key, true)
+	// The listing has already passed this key, which therefore needs a request of its own.
+	if key < f.asked {
+		return f.store.listed(ctx, f.bucket, key, withVersions)
 	}
 	f.asked = key
 	for f.current.key < key && !f.ended {
@@ -150,10 +155,11 @@ func (f *finder) finish() (err error) {
 	return err
 }
 
-// advance moves to the next object of the listing. If nobody has requested the current one, passed gets its key.
+// advance moves to the next object of the listing. If find has not returned the current object, its key goes to the
+// callback f.onSkipped.
 func (f *finder) advance() error {
 	if !f.taken {
-		f.passed(f.current.key)
+		f.onSkipped(f.current.key)
 	}
 	o, err, more := f.next()
 	f.current = o

@@ -15,8 +15,8 @@ import (
 const ignorePublicACLs = `<PublicAccessBlockConfiguration><IgnorePublicAcls>true</IgnorePublicAcls>` +
 	`</PublicAccessBlockConfiguration>`
 
-// hasMinIORules reports whether the source decides about access like MinIO. Stores like this one have its admin
-// API too, but follow AWS and therefore have public access blocks.
+// hasMinIORules reports whether the source decides about access like MinIO. The admin API (b.minio) does not prove
+// that, because another Mini Ozone has it too. Only a real MinIO lacks public access blocks.
 func (b *bucketImport) hasMinIORules(ctx context.Context) (bool, error) {
 	if !b.minio || b.from == nil { // for an export, there is no server to ask
 		return b.minio, nil

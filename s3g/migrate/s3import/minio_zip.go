@@ -32,7 +32,7 @@ func SettingOf(file string) string {
 func (e exported) setting(_ context.Context, bucket, name string) ([]byte, error) {
 	for file, doc := range e {
 		if in, file, _ := strings.Cut(file, "/"); in == bucket && SettingOf(file) == name {
-			return configured(name, doc)
+			return nilIfEmpty(name, doc)
 		}
 	}
 	return nil, nil
@@ -48,7 +48,8 @@ func Exported(ctx context.Context, zipped []byte, o Options, p *Progress) error 
 	return Unzipped(ctx, zipped, files, o, p)
 }
 
-// Unzipped is Exported for a caller that has the files of the zip file already.
+// Unzipped imports an export of MinIO, which has either users or the settings of buckets. files is the unpacked content
+// of zipped, by name.
 func Unzipped(ctx context.Context, zipped []byte, files map[string][]byte, o Options, p *Progress) error {
 	im, err := newImporter(o, p)
 	if err != nil {

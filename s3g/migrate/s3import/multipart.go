@@ -25,7 +25,8 @@ type pieces struct {
 	opaque bool
 }
 
-// request returns the request with which the source sends a piece of a version.
+// request returns the request with which the source sends a piece of a version. index counts from 0. If p.size is 0,
+// the piece is requested by its part number, and otherwise as a range of bytes.
 func (p pieces) request(v version, method string, index int) request {
 	r := v.Request(method, "")
 	if p.size == 0 {
@@ -43,6 +44,7 @@ var usualSizes = []int64{8, 5, 16, 10, 15, 64, 50, 32, 100, 128, 25, 20, 256, 50
 // guessPieces returns the likely parts of an object with this size and number of parts, if the
 // source does not return them: the part size of a well-known client, or else equal parts.
 func guessPieces(total int64, count int) pieces {
+	// Both divisions round up.
 	p := pieces{count: count, size: max(1, (total+int64(count)-1)/int64(count)), total: total}
 	for _, mebibytes := range usualSizes {
 		size := mebibytes << 20
@@ -86,6 +88,7 @@ func (b *bucketImport) copyMultipart(ctx context.Context, c copied) error {
 	if err != nil {
 		return err
 	}
+	// If the destination encrypts with a KMS, the ETags of its parts are no MD5s, and cannot verify the copy.
 	p.opaque = p.opaque || opaqueETag(upload.Header)
 	if err = b.copyParts(ctx, c, upload, p); err == nil {
 		err = orChanged(upload.Complete(ctx, c.guard))
@@ -93,13 +96,14 @@ func (b *bucketImport) copyMultipart(ctx context.Context, c copied) error {
 	if err != nil {
 		upload.Abort(context.WithoutCancel(ctx))
 	}
-	if minio.ToErrorResponse(err).Code == "EntityTooSmall" { // parts of any size were appended to the object
+	// An object that has grown by appends can have parts below the minimum size of an upload.
+	if minio.ToErrorResponse(err).Code == "EntityTooSmall" {
 		return b.copyWhole(ctx, c)
 	}
 	return err
 }
 
-// layout returns the parts of a version.
+// layout finds out in which parts a version was uploaded, or guesses them if the source does not tell.
 func (b *bucketImport) layout(ctx context.Context, c copied) (p pieces, err error) {
 	// The response to a HEAD of the first part has the number of parts.
 	resp, err := b.get(ctx, pieces{}.request(c.version, http.MethodHead, 0), c.ETag)
@@ -115,6 +119,7 @@ func (b *bucketImport) layout(ctx context.Context, c copied) (p pieces, err erro
 	} else {
 		p = guessPieces(c.Size, partCount(c.ETag))
 	}
+	// An opaque ETag cannot be computed from the MD5s of the parts, and so cannot verify the copy.
 	p.opaque = opaqueETag(resp.Header) || !strings.Contains(c.ETag, "-")
 	return p, resp.Body.Close()
 }
@@ -136,7 +141,9 @@ func (b *bucketImport) copyParts(ctx context.Context, c copied, upload *s3client
 		})
 	}
 	err := upload.PutParts(ctx, p.count, b.Threads, send)
-	if p.size == 0 && missingPart(err) { // the upload of the object left out some numbers
+	// With a size of 0, the parts are requested by their numbers. If the original upload skipped some numbers, the copy
+	// starts again with byte ranges.
+	if p.size == 0 && missingPart(err) {
 		guessed := guessPieces(c.Size, p.count)
 		guessed.opaque = p.opaque
 		return b.copyParts(ctx, c, upload, guessed)
@@ -154,6 +161,7 @@ func (b *bucketImport) copyParts(ctx context.Context, c copied, upload *s3client
 	case joinedETag(upload.Parts) == c.ETag:
 		return nil
 	case !p.opaque && p.size == 0:
+		// These are the original parts and their ETags are MD5s, so the content must differ.
 		return errors.New("the copied parts do not match the ETag of the object")
 	default: // the part size was guessed, or the ETags are no MD5s, so the difference proves nothing
 		b.progress.Unchecked.Add(1)

@@ -27,8 +27,8 @@ func (b *bucketImport) readTagsAndLocks(ctx context.Context, s *store, v *versio
 	return nil
 }
 
-// confirmLocks returns an error if a version in s may have a lock that v lacks. Stores silently omit the headers of
-// locks for a key that may not read them, and refuse only the request for the lock itself.
+// confirmLocks makes sure that a lock which v does not show is really absent in s. If the access key may not read
+// locks, stores silently omit their headers. Only a request for the lock itself is refused, so confirmLocks sends one.
 func (b *bucketImport) confirmLocks(ctx context.Context, s *store, v version) error {
 	for name, shown := range map[string]bool{"retention": v.Retention.Mode != "", "legal-hold": v.Held()} {
 		if shown || !b.locked {

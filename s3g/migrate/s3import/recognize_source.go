@@ -21,16 +21,16 @@ import (
 // minioOwner is the owner in the list of buckets of every MinIO server.
 const minioOwner = "02d6176db174dc93cb1b899f7c6078f08654445fe8cf1b6ce98d8855f66bdbf4"
 
-// findMinIO finds out whether the source has users, quotas and perhaps the rules of MinIO. Its admin API alone does not
-// tell, because a proxy may block it.
+// findMinIO sets im.minio if the source is a MinIO or has its admin API, and so has users and quotas to import.
 func (im *importer) findMinIO(ctx context.Context) error {
 	_, err := im.from.admin.Send(ctx, http.MethodGet, "info", nil, nil)
-	_, known := errors.AsType[*api.Error](err)
-	im.minio = err == nil || known // even a refusal shows that the API exists
+	_, isAPIError := errors.AsType[*api.Error](err)
+	im.minio = err == nil || isAPIError // even a refusal shows that the API exists
 	if im.minio {
 		return nil
 	}
-	if errors.Is(err, api.ErrNoAPI) { // every MinIO shows the same owner in its list of buckets
+	// A proxy may block the admin API. But every MinIO shows the same owner in its list of buckets.
+	if errors.Is(err, api.ErrNoAPI) {
 		var list []byte
 		list, err = im.rawBucketList(ctx)
 		im.minio = bytes.Contains(list, []byte(minioOwner))
@@ -38,7 +38,7 @@ func (im *importer) findMinIO(ctx context.Context) error {
 			return nil
 		}
 	}
-	return im.failed(im.from, err)
+	return im.storeError(im.from, err)
 }
 
 // rawBucketList returns the source's response to ListBuckets, whose owner minio-go drops.
@@ -69,9 +69,9 @@ func (s *store) id(ctx context.Context) string {
 	return cmp.Or(info.DeploymentID, s.URL)
 }
 
-// confirmSource refuses an import from the destination itself, which would add its versions again under other ids.
-// It refuses Options.Delete unless one bucket of the destination can be a copy of one at the source, which
-// must then be the older. Otherwise the address is probably wrong, or the source has started without its disks.
+// confirmSource guards against a wrong source, unless the operator has accepted it. An import from the destination
+// itself would add its versions again under other ids. With Options.Delete, a wrong or empty source would delete the
+// copies.
 func (im *importer) confirmSource(ctx context.Context) error {
 	d := Difference{Kind: Different, Subject: "source"}
 	switch {
@@ -85,15 +85,17 @@ func (im *importer) confirmSource(ctx context.Context) error {
 	}
 	ours, err := im.to.Core.ListBuckets(ctx)
 	if err != nil {
-		return im.failed(im.to, err)
+		return im.storeError(im.to, err)
 	}
 	ours = slices.DeleteFunc(ours, func(b minio.BucketInfo) bool {
 		return len(im.Buckets) > 0 && !slices.Contains(im.Buckets, b.Name)
 	})
 	theirs, err := im.from.Core.ListBuckets(ctx)
 	if err != nil && s3client.Status(err) != http.StatusForbidden {
-		return im.failed(im.from, err)
+		return im.storeError(im.from, err)
 	}
+	// The right source has the original of at least one bucket here: a bucket with that name that is not newer.
+	// Otherwise the address is probably wrong, or the source has started without its disks.
 	canBeCopy := func(here minio.BucketInfo) bool {
 		return slices.ContainsFunc(theirs, func(b minio.BucketInfo) bool {
 			return b.Name == here.Name && !b.CreationDate.After(here.CreationDate)

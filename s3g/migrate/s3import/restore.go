@@ -23,8 +23,8 @@ func (b *bucketImport) refuseExisting() error {
 		"restore the bucket into another store and copy what you need from there", b.name)
 }
 
-// restoresSetting reports whether a restore applies a setting that the source has. The check adds a note about each
-// setting that the operator has to look at.
+// restoresSetting reports whether a restore applies the setting that d names, with the document doc. For a setting that
+// is left out, the final checking pass reports a note to the operator.
 func (b *bucketImport) restoresSetting(d Difference, doc []byte) bool {
 	switch d.Setting {
 	case "replication":
@@ -80,13 +80,15 @@ func (b *bucketImport) restorePolicy(ctx context.Context) error {
 	return b.setPolicyDespite(ctx, want, block)
 }
 
-// setPolicyDespite sets a policy, even a public one that is older than the bucket's public access block. Only the part
-// of the block that refuses new policies is lifted meanwhile, so nobody gains access.
+// setPolicyDespite sets a bucket policy even if the bucket's public access block, whose document is block, refuses new
+// public policies. The source can have both if its policy came first. Only BlockPublicPolicy is lifted meanwhile, so
+// nobody gains access.
 func (b *bucketImport) setPolicyDespite(ctx context.Context, policy, block []byte) error {
 	set := func(name string, doc []byte) error {
 		return b.patience.retry(ctx, func() error { return b.to.set(ctx, b.name, name, doc) })
 	}
 	lifted := bytes.Replace(block, []byte("<BlockPublicPolicy>true"), []byte("<BlockPublicPolicy>false"), 1)
+	// Lifting helps only if the policy is forbidden and the block has BlockPublicPolicy.
 	if err := set("policy", policy); s3client.Status(err) != http.StatusForbidden || bytes.Equal(lifted, block) {
 		return err
 	}

@@ -60,8 +60,8 @@ func temporary(err error) bool {
 	return e.StatusCode >= http.StatusInternalServerError
 }
 
-// hopeless reports whether all further requests would fail in the same way.
-func hopeless(err error) bool {
+// failsAllRequests reports whether all further requests would fail in the same way.
+func failsAllRequests(err error) bool {
 	e, _ := errors.AsType[minio.ErrorResponse](err)
 	switch e.Code {
 	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken", "RequestTimeTooSkewed":

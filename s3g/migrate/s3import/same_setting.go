@@ -59,7 +59,8 @@ func (e *element) textMatters() bool {
 	return strings.TrimSpace(e.Text) != "" && e.Text != "false"
 }
 
-// content describes what is in an element, sorted. Filter and And only wrap conditions, and are sometimes optional.
+// content returns the content of an XML element in a normal form, so that documents of different stores can be
+// compared. The order of children, the format of dates and empty elements make no difference.
 func (e *element) content() (parts []string) {
 	if len(e.Children) == 0 && e.textMatters() {
 		if date, err := time.Parse(time.RFC3339, e.Text); err == nil && e.XMLName.Local == "Date" {
@@ -75,8 +76,10 @@ func (e *element) content() (parts []string) {
 		content := child.content()
 		switch {
 		case name == "Filter" || name == "And":
+			// These only wrap conditions, and are sometimes optional.
 			parts = append(parts, content...)
 		case content != nil && !strings.EqualFold(name, "id"):
+			// Ids are left out, because stores invent them if they are missing.
 			parts = append(parts, fmt.Sprint(name, content))
 		}
 	}

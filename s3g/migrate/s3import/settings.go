@@ -25,21 +25,23 @@ type settings interface {
 	setting(ctx context.Context, bucket, name string) ([]byte, error)
 }
 
-// compareSettings compares some of bucketsetting.Imported. If the destination does not support a setting, it refuses
-// the setting, and the check reports this.
+// compareSettings compares the bucket settings with these names. A setting that the destination refuses is reported as
+// a difference.
 func (b *bucketImport) compareSettings(ctx context.Context, names []string) error {
 	for _, name := range names {
 		if name == "quota" && !b.minio { // only MinIO's admin API has quotas
 			continue
 		}
-		if name == "publicAccessBlock" && b.minioRules { // MinIO has none, and the one here comes from ignoreACLs
+		// MinIO has no such setting. The destination's block is no difference, because the import itself has set it.
+		if name == "publicAccessBlock" && b.minioRules {
 			continue
 		}
-		if name == "policy" && b.Restore { // see restorePolicies
+		// A restore sets the policy last, because the policy may deny the restore's own requests.
+		if name == "policy" && b.Restore {
 			continue
 		}
 		d := b.settingDifference(name)
-		if err := b.unchecked(ctx, d, b.compareSetting(ctx, d)); err != nil {
+		if err := b.reportOrStop(ctx, d, b.compareSetting(ctx, d)); err != nil {
 			return err
 		}
 	}
@@ -50,7 +52,8 @@ func (b *bucketImport) settingDifference(name string) Difference {
 	return Difference{Subject: "setting " + name + " of " + b.name, Bucket: b.name, Setting: name}
 }
 
-// compareSetting compares the setting that d names.
+// compareSetting compares the bucket setting that d names between the source (want) and the destination (have), and
+// handles the difference.
 func (b *bucketImport) compareSetting(ctx context.Context, d Difference) error {
 	var want, have []byte
 	var omitted []string
@@ -70,7 +73,7 @@ func (b *bucketImport) compareSetting(ctx context.Context, d Difference) error {
 	}
 	for _, part := range omitted {
 		d := Difference{Kind: Unsupported, Subject: part + " of " + b.name, Bucket: b.name}
-		if err := b.found(ctx, d, nil); err != nil {
+		if err := b.fixOrReport(ctx, d, nil); err != nil {
 			return err
 		}
 	}
@@ -80,17 +83,17 @@ func (b *bucketImport) compareSetting(ctx context.Context, d Difference) error {
 		return nil
 	case want == nil:
 		d.Kind = Extra
-	case have == nil, d.Setting == "object-lock" && !hasDefaultRetention(have): // enableProtection sets a bare lock
+	case have == nil, d.Setting == "object-lock" && !hasDefaultRetention(have):
+		// An object lock without a default retention counts as missing, because the import itself has set that bare
+		// lock before it copied the objects.
 		d.Kind = Missing
 	default:
 		d.Kind = Different
 	}
-	return b.found(ctx, d, func() error { return b.replaceSetting(ctx, d, have, want) })
+	return b.fixOrReport(ctx, d, func() error { return b.replaceSetting(ctx, d, have, want) })
 }
 
-// replaceSetting sets the setting that d names. If the destination refuses it, an earlier one that grants access or
-// deletes objects is removed, because the source may have stopped doing so. A policy stays if it may deny users
-// something, and so does any setting whose difference was accepted.
+// replaceSetting changes the setting that d names from have to want.
 func (b *bucketImport) replaceSetting(ctx context.Context, d Difference, have, want []byte) error {
 	set := func(doc []byte) error {
 		return b.patience.retry(ctx, func() error { return b.to.set(ctx, b.name, d.Setting, doc) })
@@ -102,11 +105,14 @@ func (b *bucketImport) replaceSetting(ctx context.Context, d Difference, have, w
 	if !refused || !hasOutdated {
 		return err
 	}
+	// The destination refuses the new document, and still has an outdated one. That is removed if it only grants access
+	// or deletes objects, because the source may have stopped doing so.
 	if b.saferWithout(d.Setting, have) {
 		if err := set(nil); err != nil {
 			return err
 		}
-		d.Kind = Missing // as the check will find it
+		// The checking pass will find the setting missing, and looks up the reason under that kind.
+		d.Kind = Missing
 		b.remember(d, s3client.Describe(err)+"; the earlier one was removed")
 	}
 	return err
@@ -122,11 +128,13 @@ func (b *bucketImport) saferWithout(name string, doc []byte) bool {
 
 // usableSetting returns as much of a setting of the source as the destination can have, and describes the rest.
 func (b *bucketImport) usableSetting(ctx context.Context, name string) (doc []byte, omitted []string, err error) {
+	// files is nil unless the source is a zip file.
 	files, _ := b.settings.(exported)
 	inMinIOLanguage := b.minioRules && files[b.name+awsPolicyFile] == nil // an export can mark a policy as AWS's
 	doc, err = b.settings.setting(ctx, b.name, name)
 	switch {
 	case name == "policy" && b.Policy != nil:
+		// The policy was removed from the source so that everything can be read, and comes with the options instead.
 		return b.Policy, nil, nil
 	case doc == nil || err != nil:
 		return nil, nil, err
@@ -169,11 +177,12 @@ func (s *store) setting(ctx context.Context, bucket, name string) ([]byte, error
 		if err != nil {
 			return nil, err
 		}
-		return configured(name, doc)
+		return nilIfEmpty(name, doc)
 	}
 	resp, err := s.Do(ctx, request{Method: http.MethodGet, Bucket: bucket, Query: url.Values{name: {""}}})
 	switch s3client.Status(err) {
 	case http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented:
+		// The bucket lacks the setting, or the store does not know it. Only a missing bucket is an error.
 		if minio.ToErrorResponse(err).Code != minio.NoSuchBucket {
 			return nil, nil
 		}
@@ -189,11 +198,11 @@ func (s *store) setting(ctx context.Context, bucket, name string) ([]byte, error
 	if resp.Header.Get("Server") == "AmazonS3" && bytes.Contains(doc, []byte("<SSEAlgorithm>AES256<")) {
 		return nil, nil
 	}
-	return configured(name, doc)
+	return nilIfEmpty(name, doc)
 }
 
-// configured returns a configuration, nil if it is empty.
-func configured(name string, doc []byte) ([]byte, error) {
+// nilIfEmpty returns the document of the bucket setting with this name, or nil if the document sets nothing.
+func nilIfEmpty(name string, doc []byte) ([]byte, error) {
 	switch name {
 	case "policy":
 		return doc, nil
@@ -204,11 +213,13 @@ func configured(name string, doc []byte) ([]byte, error) {
 		}
 		return api.NewQuota(q.Bytes()).JSON(), nil
 	}
-	var root element // without comments, in which MinIO explains some settings
+	// Parsing drops the comments in which MinIO explains some settings.
+	var root element
 	if err := xml.Unmarshal(doc, &root); err != nil {
 		return nil, err
 	}
-	if len(root.Children) == 0 || root.XMLName.Local == "ListBucketResult" { // a store that ignores the parameter
+	// A store that does not know the setting ignores its query parameter, and answers with a listing.
+	if len(root.Children) == 0 || root.XMLName.Local == "ListBucketResult" {
 		return nil, nil
 	}
 	// Ceph answers with these documents for a bucket without the settings.

@@ -54,15 +54,17 @@ func expiry(t time.Time) time.Time {
 	return iam.StorableExpiry(t)
 }
 
-// needsFor returns what the caller needs besides the usual permissions to get a key of a user: for the
+// extraNeedsIfRoot returns what the caller needs besides the usual permissions to get a key of a user: for the
 // root credentials, the permission to create another administrator.
-func (c *call) needsFor(user string) []need {
+func (c *call) extraNeedsIfRoot(user string) []need {
 	if !c.iam.IsRoot(user) {
 		return nil
 	}
 	return []need{{action: "iam:CreateUser"}, {action: "iam:AttachUserPolicy", policy: iam.AdministratorAccess}}
 }
 
+// addKey returns the task that creates an access key, by default for the caller. The body is decrypted first, because
+// the authorization depends on the user that it names.
 func addKey(c *call) (task, error) {
 	var in struct {
 		Policy               json.RawMessage
@@ -77,11 +79,12 @@ func addKey(c *call) (task, error) {
 	}
 	in.TargetUser = cmp.Or(in.TargetUser, c.self())
 	c.Form.Set("UserName", in.TargetUser)
-	c.needs = c.needsFor(in.TargetUser)
+	c.needs = c.extraNeedsIfRoot(in.TargetUser)
 	return func() (any, error) {
 		k := iam.NewAccessKey()
 		k.ID = cmp.Or(in.AccessKey, k.ID)
 		k.Secret = cmp.Or(in.SecretKey, k.Secret)
+		// The audit log shows the new key.
 		c.Name("AccessKeyId", k.ID)
 		policy, err := keyPolicy(in.Policy)
 		if err != nil {
@@ -96,8 +99,9 @@ func addKey(c *call) (task, error) {
 	}, nil
 }
 
-// owner returns the user of the access key in the URL, and sets the user as a parameter of IAM.
-func (c *call) owner() (*iam.Identity, string) {
+// readKeyOwner returns the user of the access key in the URL, nil if there is none, and the key's id. It notes the key
+// for the audit log, and puts the user into c.Form, from which the authorization takes its resource.
+func (c *call) readKeyOwner() (*iam.Identity, string) {
 	id := c.Query.Get("accessKey")
 	c.Name("AccessKeyId", id)
 	u := c.state.AccessKeyOwner(id)
@@ -125,7 +129,7 @@ func noSuchKey(id string) error {
 
 // changeKey returns the task that changes or removes the access key in the URL.
 func (c *call) changeKey(change func(u *iam.Identity, n int) error) task {
-	owner, id := c.owner()
+	owner, id := c.readKeyOwner()
 	return func() (any, error) {
 		if owner == nil {
 			return nil, noSuchKey(id)
@@ -146,10 +150,12 @@ func removeKey(c *call) (task, error) {
 	}), nil
 }
 
+// updateKey returns the task that changes the access key in the URL.
 func updateKey(c *call) (task, error) {
 	var in keyUpdate
 	change := c.changeKey(in.apply) // in is filled in below, after the caller has been authorized
-	c.needs = c.needsFor(c.Form.Get("UserName"))
+	// changeKey has put the key's user into the form.
+	c.needs = c.extraNeedsIfRoot(c.Form.Get("UserName"))
 	return func() (any, error) {
 		// Decrypting is slow. Within the change, it would make other changes of IAM wait.
 		if err := c.readEncrypted(&in); err != nil {
@@ -219,13 +225,16 @@ func shownKey(u *iam.Identity, k client.AccessKey) key {
 	return shown
 }
 
+// keyInfo returns the task that describes the access key in the URL. The task runs after the authorization, so only an
+// authorized caller learns that the key does not exist.
 func keyInfo(c *call) (task, error) {
-	owner, id := c.owner()
+	owner, id := c.readKeyOwner()
 	return func() (any, error) {
 		if owner == nil {
 			return nil, noSuchKey(id)
 		}
 		shown := shownKey(owner, owner.AccessKeys[owner.AccessKeyIndex(id)])
+		// A key without a policy of its own has the rights of its user.
 		shown.Policy = cmp.Or(shown.Policy, policyOf(c.state, owner))
 		return shown, nil
 	}, nil

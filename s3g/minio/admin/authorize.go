@@ -29,8 +29,8 @@ func (c *call) authorize(op *operation) error {
 	return nil
 }
 
-// allNeeds returns the actions that depend on the request's parameters, and then those that the operation always
-// needs. Their aliases are filled in.
+// allNeeds returns the actions that the caller needs: those that depend on the request's parameters, and then those
+// that the operation always needs. Each gets its alias, which is MinIO's name for the action.
 func (c *call) allNeeds(op *operation) []need {
 	var needs []need
 	for _, n := range c.needs {
@@ -39,7 +39,9 @@ func (c *call) allNeeds(op *operation) []need {
 	}
 	alias := op.alias
 	if alias == "admin:EnableUser" && c.Query.Get("status") == api.Disabled {
-		alias = "admin:DisableUser" // MinIO never asks for this action, so its Deny has no effect there
+		// One operation both enables and disables. MinIO asks for admin:EnableUser in both cases, but here a Deny of
+		// admin:DisableUser has its effect.
+		alias = "admin:DisableUser"
 	}
 	for _, action := range op.needs {
 		needs = append(needs, need{action: action, policy: c.Form.Get("PolicyArn"), alias: alias})

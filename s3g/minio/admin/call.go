@@ -36,11 +36,13 @@ type file []byte
 
 // execute parses, authorizes and runs an operation.
 func (c *call) execute(op *operation) (any, error) {
+	// The response would be encrypted with the caller's secret, which open mode does not know.
 	if op.encrypted && c.Secret == "" {
-		return nil, errOpen
+		return nil, errOpenMode
 	}
 	// Some operations must decrypt their body to learn what to authorize. That is expensive, so callers who cannot
 	// have the right for any resource are refused first.
+	// Such an operation lists in op.before the actions of which the caller needs at least one.
 	possible := func(action string) bool {
 		return c.iam.Possible(c.Request, action, cmp.Or(aliases[action], op.alias))
 	}
@@ -48,6 +50,7 @@ func (c *call) execute(op *operation) (any, error) {
 		return nil, s3err.AccessDenied
 	}
 	// Only operations on IAM read its state, so that traces also work while om does not respond.
+	// An operation without fixed needs is one on IAM, whose needs depend on its parameters.
 	if len(op.needs) == 0 || strings.HasPrefix(op.needs[0], "iam:") {
 		if err := c.readState(); err != nil {
 			return nil, err
@@ -63,8 +66,10 @@ func (c *call) execute(op *operation) (any, error) {
 	return run()
 }
 
-// derive encrypts or decrypts a document with a key that is derived from the caller's secret. Callers take turns.
-func (c *call) derive(f func(secret string, document []byte) ([]byte, error), document []byte) ([]byte, error) {
+// withCallersSecret encrypts or decrypts a document with a key that is derived from the caller's secret. Callers take
+// turns.
+func (c *call) withCallersSecret(f func(secret string, document []byte) ([]byte, error),
+	document []byte) ([]byte, error) {
 	done, err := c.awaitTurn()
 	if err != nil {
 		return nil, err
@@ -76,9 +81,9 @@ func (c *call) derive(f func(secret string, document []byte) ([]byte, error), do
 // readEncrypted decrypts and parses the document of the request.
 func (c *call) readEncrypted(v any) error {
 	if c.Secret == "" {
-		return errOpen
+		return errOpenMode
 	}
-	text, err := c.derive(api.Decrypt, c.Body)
+	text, err := c.withCallersSecret(api.Decrypt, c.Body)
 	if errors.Is(err, api.ErrSecret) {
 		return s3err.InvalidRequest.Wrap(err).With("The body is not encrypted with the secret key of the caller.")
 	}
@@ -95,8 +100,8 @@ func parseDocument(text []byte, v any) error {
 	return nil
 }
 
-// named returns a parameter of the URL that names an entity, and sets it as a parameter of IAM.
-func (c *call) named(parameter, ofIAM string) (string, error) {
+// readName returns a parameter of the URL that names an entity, and sets it as a parameter of IAM.
+func (c *call) readName(parameter, ofIAM string) (string, error) {
 	v := c.Query.Get(parameter)
 	if v == "" {
 		return "", s3err.Argument(parameter, v, "The parameter "+parameter+" is missing.")
@@ -111,7 +116,7 @@ func (c *call) readState() (err error) {
 	return err
 }
 
-// list splits a list of names at its commas. Spaces are part of the names.
-func list(names string) []string {
+// splitNames splits a list of names at its commas. Spaces are part of the names.
+func splitNames(names string) []string {
 	return strings.FieldsFunc(names, func(r rune) bool { return r == ',' })
 }

@@ -26,7 +26,7 @@ func (c *call) sendDownload(w http.ResponseWriter, d download) error {
 	w.Header()["Content-Type"] = []string{d.contentType}
 	w.Header()["Cache-Control"] = []string{"no-store"}
 	if err := d.write(w); err != nil {
-		return c.failure(err)
+		return c.minioError(err)
 	}
 	if c.received.Writer.Status == 0 { // the download is empty
 		w.WriteHeader(http.StatusOK)

@@ -17,9 +17,9 @@ var errVersion = &s3err.Error{
 	Message: "This server has version v3 of MinIO's admin API. Set MADMIN_API_VERSION=v3 for newer clients.",
 }
 
-// errOpen is the error for documents that are encrypted with the caller's secret, which open mode
+// errOpenMode is the error for documents that are encrypted with the caller's secret, which open mode
 // does not know.
-var errOpen = s3err.InvalidRequest.With("The store is in open mode: any access key may do everything, " +
+var errOpenMode = s3err.InvalidRequest.With("The store is in open mode: any access key may do everything, " +
 	"and users have no secrets. Turn on secure mode (ozone.security.enabled=true) to manage users.")
 
 // codes maps IAM errors to MinIO's codes. NoSuchEntity depends on what is missing.
@@ -28,8 +28,8 @@ var codes = map[string]string{
 	"EntityAlreadyExists": "XMinioAdminResourceAlreadyExists", "DeleteConflict": "XMinioAdminResourceInUse",
 }
 
-// failure converts errors of IAM to those of MinIO. Other errors are the same as for S3.
-func (c *call) failure(err error) error {
+// minioError converts errors of IAM to those of MinIO. Other errors are the same as for S3.
+func (c *call) minioError(err error) error {
 	e := iam.AsError(err)
 	if e == nil {
 		return err

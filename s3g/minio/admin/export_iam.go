@@ -19,16 +19,16 @@ type exporter struct {
 	*call
 	*iam.State
 	*api.IAM
-	own     bool // the export is for Mini Ozone, which also understands policies in AWS's language
-	omitted bool // there is such a policy, or a disabled group or key, and the export is for MinIO
+	forMiniOzone bool // the export is for Mini Ozone, which also understands policies in AWS's language
+	omitted      bool // there is such a policy, or a disabled group or key, and the export is for MinIO
 }
 
 // exportIAM returns a zip file with all users, groups, policies and access keys, including the secrets.
 func exportIAM(c *call) (task, error) {
-	c.everyone()
+	c.addressAllEntities()
 	return func() (any, error) {
 		if c.Secret == "" {
-			return nil, errOpen
+			return nil, errOpenMode
 		}
 		done, err := c.awaitTurn() // the export is a copy of the whole state until it has been compressed
 		if err != nil {
@@ -39,7 +39,7 @@ func exportIAM(c *call) (task, error) {
 		err = e.addAll()
 		if err == nil && e.omitted { // add a complete export for Mini Ozone, in a file that MinIO ignores
 			e.Own = api.NewIAM()
-			err = (&exporter{call: c, State: c.state, IAM: e.Own, own: true}).addAll()
+			err = (&exporter{call: c, State: c.state, IAM: e.Own, forMiniOzone: true}).addAll()
 		}
 		if err != nil {
 			return nil, err
@@ -72,18 +72,21 @@ func (e *exporter) addAll() error {
 // ofAWS holds a policy in an export for Mini Ozone that is not to be read in MinIO's language.
 type ofAWS struct{ AWS string }
 
-// document returns a stored policy as the export has it, nil if its reader would misunderstand it.
+// document converts a stored policy for the export. It returns nil for a policy in AWS's language if the export is for
+// MinIO.
 func (e *exporter) document(text string) json.RawMessage {
 	if _, ofMinIO := authz.ForMinIO(text); ofMinIO {
-		if normal, err := authz.FromMinIO([]byte(text)); err == nil { // the API of IAM may have changed it
+		// The policy is checked and normalized again, because somebody may have edited it through the API of IAM.
+		if normal, err := authz.FromMinIO([]byte(text)); err == nil {
 			document, _ := authz.ForMinIO(normal)
 			return document
 		}
 	}
-	if !e.own { // MinIO would give the policy another meaning
+	if !e.forMiniOzone { // MinIO would give the policy another meaning
 		e.omitted = true
 		return nil
 	}
+	// The wrapper tells an importing Mini Ozone to take the text as it is.
 	document, _ := json.Marshal(ofAWS{text}) // a string can always be encoded
 	return document
 }
@@ -108,7 +111,8 @@ func (e *exporter) addPolicy(p *iam.Policy) bool {
 	return document != nil
 }
 
-// attached returns the policies of a user or group, and whether the export can express all its rights.
+// attached returns the policies of a user or group, and whether the export can express all its rights. It also adds
+// these policies to the export. MinIO has neither inline policies nor permissions boundaries.
 func (e *exporter) attached(i *iam.Identity) (api.Attached, bool) {
 	complete := len(i.Inline) == 0 && i.Boundary == ""
 	var names []string
@@ -137,7 +141,7 @@ func (e *exporter) canName(p *iam.Policy) bool {
 func (e *exporter) addGroup(g *iam.Identity) {
 	members := names(e.Members(g.Name))
 	e.IAM.Groups[g.Name] = api.Group{Version: 1, Status: status(g), Members: members, UpdatedAt: g.Created}
-	if g.Disabled && !e.own {
+	if g.Disabled && !e.forMiniOzone {
 		e.omitted = true
 	} else if policies, _ := e.attached(g); policies.Policies != "" {
 		e.GroupPolicies[g.Name] = policies
@@ -158,9 +162,9 @@ func (e *exporter) addUser(u *iam.Identity) error {
 	policies, complete := e.attached(u)
 	for _, name := range u.Groups {
 		if g := e.Identity(iam.Group, name); g != nil {
-			_, ofGroup := e.attached(g)
-			losesStatus := g.Disabled && !e.own // MinIO ignores the status of an imported group
-			if !ofGroup || losesStatus {
+			_, groupComplete := e.attached(g)
+			losesStatus := g.Disabled && !e.forMiniOzone // MinIO ignores the status of an imported group
+			if !groupComplete || losesStatus {
 				complete = false
 			}
 		}
@@ -169,7 +173,7 @@ func (e *exporter) addUser(u *iam.Identity) error {
 	if err != nil {
 		return err
 	}
-	// MinIO has no users without a secret.
+	// MinIO has no users without a secret, so such a user gets one that nobody knows.
 	exported := api.User{SecretKey: cmp.Or(secret, e.unknownSecret(u.ID)), Status: status(u)}
 	if !complete {
 		exported.Status = api.Disabled
@@ -211,8 +215,9 @@ func (e *exporter) addKey(u *iam.Identity, id string, off bool) error {
 	if off {
 		k.Status = api.Off
 	}
-	if off && !e.own {
+	if off && !e.forMiniOzone {
 		k.SecretKey = e.unknownSecret(id)
+		// This makes exportIAM add a second, complete export for Mini Ozone.
 		e.omitted = true
 	}
 	e.IAM.Keys[id] = k

@@ -9,15 +9,17 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
 
-// addKey adds an access key to its user.
+// addKey imports an access key for its user, k.Parent. If a key with this name exists here but must not stay, it is
+// removed from the export (i.Keys), so that findExtras reports it.
 func (i *importer) addKey(name string, k api.Key) error {
-	owner := i.state.AccessKeyOwner(name)
-	if reason := i.parentless(k.Parent); reason != "" {
+	ownerHere := i.state.AccessKeyOwner(name)
+	if reason := i.whyKeysUnsupported(k.Parent); reason != "" {
 		i.unsupported(api.KeyEntity, name, "%s", reason)
-		if owner == nil {
+		if ownerHere == nil {
 			return nil
 		}
-		if owner.Name != k.Parent || i.iam.IsRoot(owner.Name) {
+		// The existing key has the rights of another user, or those of root.
+		if ownerHere.Name != k.Parent || i.iam.IsRoot(ownerHere.Name) {
 			delete(i.Keys, name) // an earlier key with this name is now extra
 		}
 		return nil
@@ -32,16 +34,17 @@ func (i *importer) addKey(name string, k api.Key) error {
 	details := iam.AccessKeyDetails{
 		Name: k.Name, Description: k.Description, Policy: policy, Expires: expiry(k.Expiration),
 	}
-	differs, err := i.compareKey(owner, k.Parent, &wanted, details)
+	differs, err := i.compareKey(ownerHere, k.Parent, &wanted, details)
 	if err != nil {
 		return err
 	}
 	ok, err := i.reconcile(api.KeyEntity, name, differs, func() error {
-		if owner != nil { // it may go to another user
-			err := i.iam.Directory().Change(i.ctx, iam.User, owner.Name, func(_ *iam.Tx, u *iam.Identity) error {
+		// replaceKey updates the existing key. If that belongs to the wrong user, it is removed there, and added below.
+		if ownerHere != nil {
+			err := i.iam.Directory().Change(i.ctx, iam.User, ownerHere.Name, func(_ *iam.Tx, u *iam.Identity) error {
 				return replaceKey(u, k.Parent, &wanted, details)
 			})
-			if err != nil || owner.Name == k.Parent {
+			if err != nil || ownerHere.Name == k.Parent {
 				return err
 			}
 		}
@@ -53,28 +56,32 @@ func (i *importer) addKey(name string, k api.Key) error {
 	return err
 }
 
-// parentless returns why the access keys of a user cannot be copied, "" if they can.
-func (i *importer) parentless(user string) string {
-	_, listed := i.Users[user]
+// whyKeysUnsupported returns why the access keys of a user cannot be copied, "" if they can.
+func (i *importer) whyKeysUnsupported(user string) string {
+	_, inExport := i.Users[user]
 	switch {
 	case i.users[user]:
+		// The user has been imported with the same rights.
 		return ""
 	case i.iam.IsRoot(user):
-		if !listed || i.administers(user) { // MinIO's export does not list its administrator
+		// Root's keys have all rights here, so the user must have had all rights on MinIO. That holds for MinIO's own
+		// administrator, whom its export does not list.
+		if !inExport || i.administers(user) {
 			return ""
 		}
 		return "its user " + user + " has the name of the administrator here, but may have fewer rights. " +
 			"If this is the administrator of MinIO, give both the same password during the import"
-	case listed:
+	case inExport:
 		return "its user " + user + " is missing or different here"
 	}
 	return "its user " + user +
 		" does not exist here. If this is the administrator of MinIO, import from the running server"
 }
 
-// administers reports whether the keys of the user who has the name of the administrator here may get all rights.
+// administers reports whether a user of the export has all rights on MinIO: it is enabled, has the policy consoleAdmin,
+// and no group or Deny limits it. The user has the name of root here, so its access keys would get all rights.
 func (i *importer) administers(user string) bool {
-	policies := list(i.UserPolicies[user].Policies)
+	policies := splitNames(i.UserPolicies[user].Policies)
 	if !slices.Contains(policies, "consoleAdmin") || i.Users[user].Status == api.Disabled {
 		return false
 	}
@@ -85,12 +92,13 @@ func (i *importer) administers(user string) bool {
 		if g.Status == api.Disabled {
 			return false
 		}
-		policies = append(policies, list(i.GroupPolicies[name].Policies)...)
+		policies = append(policies, splitNames(i.GroupPolicies[name].Policies)...)
 	}
 	if slices.ContainsFunc(policies, func(p string) bool { return p != "consoleAdmin" && i.policies[p].denies }) {
 		return false
 	}
-	// MinIO's own administrator is listed with consoleAdmin, but a change of that policy does not limit it.
+	// Somebody may have narrowed consoleAdmin on MinIO. That does not limit MinIO's own administrator, who is
+	// recognized by having root's secret: only then has addUser listed this user as added.
 	hasRootSecret := slices.Contains(i.result.Added.Users, user)
 	text, err := exportedPolicy(i.Policies["consoleAdmin"])
 	policyUnchanged := err == nil && text == iam.BuiltInPolicy("consoleAdmin").Document()
@@ -125,7 +133,8 @@ func (i *importer) compareKey(owner *iam.Identity, parent string, wanted *client
 	}, err
 }
 
-// replaceKey replaces an access key of u, or removes it if it belongs to another user, parent.
+// replaceKey updates an access key of u. parent is the user who should have the key. If that is not u, the key is
+// removed from u.
 func replaceKey(u *iam.Identity, parent string, wanted *client.AccessKey, details iam.AccessKeyDetails) error {
 	switch n := u.AccessKeyIndex(wanted.ID); {
 	case n < 0:

@@ -52,6 +52,8 @@ func importBuckets(c *call) (any, error) {
 	o := s3import.Options{To: c.endpoint(), Overwrite: c.Query.Get("overwrite") == "true",
 		Accept: []string{s3import.Extra + " *"}, // as on MinIO, a file only adds
 		Report: func(d s3import.Difference) {
+			// A difference becomes the error of its setting, or else of its bucket. Trimming drops the separator beside
+			// an empty part.
 			status := result.Buckets[d.Bucket]
 			if s := status.Setting(d.Setting); s != nil && !d.Accepted {
 				s.Error = strings.TrimSuffix("is "+d.Kind+": "+d.Reason, ": ")

@@ -38,23 +38,24 @@ type rights struct {
 	denies bool   // takes rights away
 }
 
-// everyone sets the parameters of IAM for operations on all users, groups and policies. Who may perform them
+// addressAllEntities sets the parameters of IAM for operations on all users, groups and policies. Who may perform them
 // could also create another administrator.
-func (c *call) everyone() {
+func (c *call) addressAllEntities() {
 	for _, name := range []string{"UserName", "GroupName", "PolicyName"} {
 		c.Form.Set(name, "*")
 	}
 	c.Form.Set("PolicyArn", iam.AdministratorAccess)
 }
 
-// importIAM returns the operation that imports a zip file of MinIO, or with dryRun compares the store with it. Only
-// the second version has a response, so the first one fails if something could not be copied.
+// importIAM returns the operation that imports a zip file of MinIO, or with dryRun compares the store with it. version2
+// selects import-iam-v2, whose response lists the failures. The older import-iam has no response, and so returns an
+// error for them.
 func importIAM(version2, dryRun bool) func(c *call) (task, error) {
 	return func(c *call) (task, error) {
 		if c.Secret == "" {
-			return nil, errOpen
+			return nil, errOpenMode
 		}
-		c.everyone()
+		c.addressAllEntities()
 		return func() (any, error) {
 			done, err := c.awaitUnzipping()
 			if err != nil {
@@ -84,6 +85,7 @@ func importIAM(version2, dryRun bool) func(c *call) (task, error) {
 	}
 }
 
+// run imports the export. Each kind of entity comes before the kinds that refer to it.
 func (i *importer) run() error {
 	// An empty update reads the newest state.
 	if err := i.iam.Directory().Update(i.ctx, func(*iam.Tx) error { return nil }); err != nil {
@@ -113,8 +115,9 @@ func (i *importer) run() error {
 	return i.findExtras()
 }
 
-// findHiddenPolicies reports who has a built-in policy whose name now stands for another document. Clients show only
-// the name, so nobody would notice that these rights are not those of the imported policy.
+// findHiddenPolicies reports the users, groups and roles that still have a built-in policy, although the import has
+// created a different policy with that name. Clients show only the name, so nobody would notice. The user that holds
+// root's access keys is meant to keep its built-in policy.
 func (i *importer) findHiddenPolicies() {
 	for _, holder := range slices.Concat(i.state.All(iam.User), i.state.All(iam.Group), i.state.All(iam.Role)) {
 		for _, arn := range slices.Concat(holder.Attached, []string{holder.Boundary}) {
@@ -205,6 +208,7 @@ func (i *importer) reconcile(entity, name string, differs map[string]bool, write
 			return err == nil, err
 		}
 	}
+	// The difference remains: the write was refused or not permitted, or this is a dry run.
 	i.result.Add(d)
 	return i.dryRun, nil
 }
@@ -224,12 +228,14 @@ func (i *importer) addPolicy(name string, document json.RawMessage) error {
 	}
 	isBuiltIn := old != nil && old.BuiltIn()
 	sameAsBuiltIn := isBuiltIn && old.Document() == text
+	// The store has this policy already, and no user or group of the export needs an entry for it.
 	if sameAsBuiltIn && !i.attached(name) {
 		return nil
 	}
 	denies := strings.Contains(string(document), "Deny") // a cautious guess, because the document may not parse
 	if refusal != nil {
 		i.unsupported(api.PolicyEntity, name, "%v", refusal)
+		// No Deny is lost, and no other policy would apply under this name, so the policy can be left out.
 		if old == nil && !denies {
 			i.policies[name] = rights{}
 			return nil
@@ -245,13 +251,16 @@ func (i *importer) addPolicy(name string, document json.RawMessage) error {
 	return err
 }
 
-// reconcilePolicy is reconcile for a policy. If a built-in one has another document, the copy takes over its name.
+// reconcilePolicy stores a policy of the export, or reports how the existing one differs. ok says whether the store now
+// has this text under the name.
 func (i *importer) reconcilePolicy(name, text string) (arn string, ok bool, err error) {
 	var differs map[string]bool
 	p := &iam.Policy{Name: name, Path: "/"}
 	old := i.state.PolicyNamed(name)
 	isBuiltIn := old != nil && old.BuiltIn()
 	hidesBuiltIn := isBuiltIn && old.Document() != text
+	// A built-in policy cannot be changed. If its text differs, differs stays nil, which means "missing": a new policy
+	// is created, and takes over the name.
 	if old != nil && !hidesBuiltIn {
 		differs = map[string]bool{"document": old.Document() != text}
 		p = old
@@ -266,7 +275,7 @@ func (i *importer) reconcilePolicy(name, text string) (arn string, ok bool, err 
 func (i *importer) attached(policy string) bool {
 	for _, all := range []map[string]api.Attached{i.UserPolicies, i.GroupPolicies} {
 		for _, a := range all {
-			if slices.Contains(list(a.Policies), policy) {
+			if slices.Contains(splitNames(a.Policies), policy) {
 				return true
 			}
 		}
@@ -274,10 +283,11 @@ func (i *importer) attached(policy string) bool {
 	return false
 }
 
-// usable returns the ARNs of the policies of a user or group that mean the same here, and the names of others that
-// take rights away. It reports policies that the export lacks; MinIO ignores them.
-func (i *importer) usable(entity, holder string, a api.Attached) (arns, lost []string) {
-	for _, name := range list(a.Policies) {
+// usablePolicies returns the ARNs of those policies in a that were imported with the same meaning. lost names those
+// that could not be copied and have a Deny, which their holder would escape. Policies that the export lacks are
+// reported for the holder, a user or group as entity says; MinIO ignores them.
+func (i *importer) usablePolicies(entity, holder string, a api.Attached) (arns, lost []string) {
+	for _, name := range splitNames(a.Policies) {
 		switch p, known := i.policies[name]; {
 		case !known:
 			i.unsupported(entity, holder, "its policy %q is not in the export", name)
@@ -293,16 +303,16 @@ func (i *importer) usable(entity, holder string, a api.Attached) (arns, lost []s
 
 // addGroup imports a group without its users, and records in i.groups whether they can join it.
 func (i *importer) addGroup(name string, g api.Group) error {
-	arns, lost := i.usable(api.GroupEntity, name, i.GroupPolicies[name])
+	arns, lostDenials := i.usablePolicies(api.GroupEntity, name, i.GroupPolicies[name])
 	wanted := iam.Identity{Kind: iam.Group, Name: name, Attached: arns, Disabled: g.Status == api.Disabled}
-	denies := len(lost) > 0
-	for _, policy := range list(i.GroupPolicies[name].Policies) {
+	denies := len(lostDenials) > 0
+	for _, policy := range splitNames(i.GroupPolicies[name].Policies) {
 		denies = denies || i.policies[policy].denies
 	}
 	// This entry stays if the group cannot be copied. Its users are then disabled if they would escape a Deny.
 	i.groups[name] = rights{denies: denies && !wanted.Disabled}
 	old := i.state.Identity(iam.Group, name)
-	ok, err := i.reconcile(api.GroupEntity, name, compareRights(old, &wanted), func() error {
+	copied, err := i.reconcile(api.GroupEntity, name, compareRights(old, &wanted), func() error {
 		if old == nil {
 			if err := i.iam.Directory().CreateGroup(i.ctx, name); err != nil {
 				return err
@@ -310,10 +320,11 @@ func (i *importer) addGroup(name string, g api.Group) error {
 		}
 		return i.replace(&wanted)
 	})
-	if !ok {
+	if !copied {
 		return err
 	}
-	i.groups[name] = rights{usable: len(lost) == 0, denies: len(lost) > 0}
+	// The group exists now. If it lacks a policy with a Deny, its users are disabled instead of joining it.
+	i.groups[name] = rights{usable: len(lostDenials) == 0, denies: len(lostDenials) > 0}
 	i.result.Added.Groups = append(i.result.Added.Groups, name)
 	return nil
 }
@@ -322,11 +333,11 @@ func (i *importer) addGroup(name string, g api.Group) error {
 // user is disabled.
 func (i *importer) addUser(name string, u api.User) error {
 	wanted := iam.Identity{Kind: iam.User, Name: name, Disabled: u.Status == api.Disabled}
-	arns, lost := i.usable(api.UserEntity, name, i.UserPolicies[name])
-	groups, more := i.groupsOf(name)
+	arns, lost := i.usablePolicies(api.UserEntity, name, i.UserPolicies[name])
+	groups, lostGroups := i.groupsOf(name)
 	wanted.Attached = arns
 	wanted.Groups = groups
-	lost = append(lost, more...)
+	lost = append(lost, lostGroups...)
 	if len(lost) > 0 && !wanted.Disabled {
 		wanted.Disabled = true
 		i.unsupported(api.UserEntity, name, "it is disabled here, because the %s could not be copied",
@@ -341,6 +352,7 @@ func (i *importer) addUser(name string, u api.User) error {
 	case secret != u.SecretKey:
 		i.unsupported(api.UserEntity, name, "it is the administrator here, with another secret key")
 	default:
+		// The user is root here, with the same secret, so there is nothing to store.
 		i.result.Added.Users = append(i.result.Added.Users, name)
 	}
 	return nil
@@ -374,7 +386,8 @@ func (i *importer) reconcileUser(wanted *iam.Identity, secret, wantedSecret stri
 	return err
 }
 
-// compareRights tells in what a user or group has other rights than on MinIO. The result is nil if here is nil.
+// compareRights says for each property of a user or group whether it differs between this store (here) and the export
+// (wanted, whose lists are sorted). The result is nil if here is nil.
 func compareRights(here, wanted *iam.Identity) map[string]bool {
 	if here == nil {
 		return nil
@@ -400,7 +413,8 @@ func (i *importer) replace(wanted *iam.Identity) error {
 	})
 }
 
-// groupsOf returns the groups of a user that mean the same here, and the names of others that take rights away.
+// groupsOf returns the groups of the export that a user can join here. lost names the user's groups that could not be
+// copied and have a Deny, which the user would escape.
 func (i *importer) groupsOf(user string) (groups, lost []string) {
 	for _, name := range slices.Sorted(maps.Keys(i.Groups)) {
 		if !slices.Contains(i.Groups[name].Members, user) {

@@ -32,6 +32,7 @@ func serverInfo(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Only a store on several disks of one machine has them in its status. A cluster has them in its datanodes.
 	if len(st.Disks) == 0 {
 		if st.Disks, err = c.disksOfCluster(); err != nil {
 			return nil, err

@@ -9,8 +9,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// Demand returns the memory that a request to the API needs besides its body. The API has no pages, so whatever reads
-// counts as a report.
+// Demand returns the memory that a request to the API needs besides its body. The API returns whole lists instead of
+// pages, so each GET and each import is charged ReportMemory, the allowance for a large response.
 func (s *Service) Demand(r *request.Request) frontend.Demand {
 	name := strings.TrimPrefix(s.path(r.Request), "v3/")
 	switch {
@@ -38,8 +38,7 @@ func (c *call) awaitTurn() (done func(), err error) {
 	return done, nil
 }
 
-// awaitUnzipping reserves the memory for an import. One that may need more than its request was charged waits for
-// the memory beyond the budget, and one that can never fit is refused.
+// awaitUnzipping makes sure that there is memory to unpack the import in c.Body. The caller calls done afterwards.
 func (c *call) awaitUnzipping() (done func(), err error) {
 	limit := c.Memory.Import()
 	switch needed := api.ImportMemory(c.Body, limit); {
@@ -47,6 +46,7 @@ func (c *call) awaitUnzipping() (done func(), err error) {
 		return nil, s3err.InvalidRequest.Withf("The export is too large for the %d MiB of memory that this server "+
 			"has for an import. Give the server more memory (mini.memory), or split the export.", limit>>20)
 	case needed > c.ReportMemory:
+		// The request was admitted with only ReportMemory. One request at a time may use memory beyond the budget.
 		return c.awaitTurn()
 	}
 	return func() {}, nil

@@ -28,13 +28,15 @@ func arns(s *iam.State, names []string) ([]string, error) {
 // namedPolicy returns the name of the policy in the URL. If the policy exists, it sets its ARN as a
 // parameter of IAM.
 func (c *call) namedPolicy() (string, error) {
-	name, err := c.named("name", "PolicyName")
+	name, err := c.readName("name", "PolicyName")
 	if p := c.state.PolicyNamed(name); p != nil {
 		c.Form.Set("PolicyArn", p.ARN())
 	}
 	return name, err
 }
 
+// addPolicy returns the task that creates or replaces the policy in the URL. The task runs only if the URL is valid and
+// the caller is authorized.
 func addPolicy(c *call) (task, error) {
 	name, err := c.namedPolicy()
 	return func() (any, error) {
@@ -54,6 +56,8 @@ func (c *call) policy(name string) (*iam.Policy, error) {
 	return nil, noSuchPolicy(name)
 }
 
+// removePolicy returns the task that deletes the policy in the URL. The task runs only if the URL is valid and the
+// caller is authorized.
 func removePolicy(c *call) (task, error) {
 	name, err := c.namedPolicy()
 	return func() (any, error) {
@@ -61,13 +65,16 @@ func removePolicy(c *call) (task, error) {
 			return nil, err
 		}
 		err := c.iam.Directory().DeletePolicy(c.ctx, name)
-		if iam.HasCode(err, "NoSuchEntity") { // it was found above, but is not stored
+		// The policy was found above, so if it is not among the stored ones, it is built in.
+		if iam.HasCode(err, "NoSuchEntity") {
 			err = s3err.InvalidRequest.Withf("The policy %s is built in.", name)
 		}
 		return nil, err
 	}, err
 }
 
+// policyInfo returns the task that shows the policy in the URL. The task runs only if the URL is valid and the caller
+// is authorized.
 func policyInfo(c *call) (task, error) {
 	name, err := c.namedPolicy()
 	return func() (any, error) {
@@ -138,9 +145,11 @@ func (c *call) needPolicyChange(h holder, attach bool, arns []string) {
 func (c *call) needGroupSwitch(group string, on bool) {
 	g := c.state.Identity(iam.Group, group)
 	if g == nil {
+		// A missing group counts as one without policies, so that the request still needs a permission.
 		g = &iam.Identity{}
 	}
-	c.needPolicyChange(c.holder(group, true), on, g.Attached)
+	const isGroup = true
+	c.needPolicyChange(c.holder(group, isGroup), on, g.Attached)
 	if len(g.Inline) > 0 && on {
 		c.needs = append(c.needs, need{action: "iam:PutGroupPolicy"})
 	} else if len(g.Inline) > 0 {
@@ -152,14 +161,14 @@ func (c *call) needGroupSwitch(group string, on bool) {
 // attach policies.
 func replacePolicies(c *call) (task, error) {
 	h := c.holder(c.Query.Get("userOrGroup"), c.Query.Get("isGroup") == "true")
-	attached, missing := arns(c.state, list(c.Query.Get("policyName")))
+	attached, errNoPolicy := arns(c.state, splitNames(c.Query.Get("policyName")))
 	c.needPolicyChange(h, attaching, attached)
 	if old := c.state.Identity(h.kind, h.name); old != nil {
 		c.needPolicyChange(h, detaching, old.Attached)
 	}
 	return func() (any, error) {
-		if missing != nil { // only an authorized caller learns that a policy does not exist
-			return nil, missing
+		if errNoPolicy != nil { // only an authorized caller learns that a policy does not exist
+			return nil, errNoPolicy
 		}
 		return nil, c.iam.Directory().AttachPolicies(c.ctx, h.kind, h.name, attached...)
 	}, nil
@@ -180,14 +189,16 @@ func changePolicies(attach bool) func(c *call) (task, error) {
 			return nil, s3err.InvalidRequest.With("Expected either a user or a group.")
 		}
 		h := c.holder(in.User+in.Group, in.Group != "") // one of the names is empty
-		wanted, missing := arns(c.state, in.Policies)
+		wanted, errNoPolicy := arns(c.state, in.Policies)
+		// A name may also mean an attached built-in policy whose name an imported policy has taken over.
 		if !attach {
 			wanted = append(wanted, c.hiddenPolicies(h, in.Policies)...)
 		}
 		c.needPolicyChange(h, attach, wanted)
 		return func() (any, error) {
-			if missing != nil {
-				return nil, missing
+			// The task runs after the authorization, so only an authorized caller learns that a policy does not exist.
+			if errNoPolicy != nil {
+				return nil, errNoPolicy
 			}
 			err := c.iam.Directory().Change(c.ctx, h.kind, h.name, func(tx *iam.Tx, i *iam.Identity) error {
 				if !attach {
@@ -214,7 +225,8 @@ func changePolicies(attach bool) func(c *call) (task, error) {
 	}
 }
 
-// hiddenPolicies returns the ARNs of the built-in policies that h got before an import took over one of these names.
+// hiddenPolicies returns the ARNs of the built-in policies with these names that are attached to h, but can no longer
+// be found by name, because an import has created a policy with the same name.
 func (c *call) hiddenPolicies(h holder, names []string) []string {
 	i := c.state.Identity(h.kind, h.name)
 	if i == nil {
@@ -285,7 +297,8 @@ func policyOf(s *iam.State, u *iam.Identity) string {
 	for _, document := range documentsOf(s, u) {
 		var list struct{ Statement []json.RawMessage }
 		var one struct{ Statement json.RawMessage }
-		switch { // policies have been checked when they were stored
+		// Statement is either a list or a single statement. One of the two fits, because stored policies are valid.
+		switch {
 		case json.Unmarshal([]byte(document), &list) == nil:
 			all.Statement = append(all.Statement, list.Statement...)
 		case json.Unmarshal([]byte(document), &one) == nil:

@@ -6,8 +6,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// scope returns the bucket in the URL, which the authorization is about.
-func (c *call) scope() (client.UsageScope, error) {
+// readBucket returns the bucket in the URL, which the authorization is about.
+func (c *call) readBucket() (client.UsageScope, error) {
 	name := c.Query.Get("bucket")
 	if name == "" {
 		return client.UsageScope{}, s3err.Argument("bucket", name, "The parameter bucket is missing.")
@@ -16,10 +16,12 @@ func (c *call) scope() (client.UsageScope, error) {
 	return client.UsageScope{Bucket: client.S3Bucket(name)}, nil
 }
 
+// getQuota returns the task that shows the quota of the bucket in the URL. The task runs only if the URL is valid and
+// the caller is authorized.
 func getQuota(c *call) (task, error) {
-	of, err := c.scope()
+	scope, err := c.readBucket()
 	return func() (any, error) {
-		u, err := c.Store.Usage(c.ctx, of)
+		u, err := c.Store.Usage(c.ctx, scope)
 		if u.QuotaBytes == 0 {
 			return api.Quota{}, err
 		}
@@ -29,7 +31,7 @@ func getQuota(c *call) (task, error) {
 
 // setQuota limits the size of a bucket. 0 removes the limit.
 func setQuota(c *call) (task, error) {
-	of, err := c.scope()
+	scope, err := c.readBucket()
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +45,7 @@ func setQuota(c *call) (task, error) {
 		return nil, s3err.NotImplemented.With("A quota limits the size of a bucket only.")
 	}
 	return func() (any, error) {
-		_, err := c.Store.SetQuota(c.ctx, of, client.QuotaChange{Bytes: new(in.Bytes())})
+		_, err := c.Store.SetQuota(c.ctx, scope, client.QuotaChange{Bytes: new(in.Bytes())})
 		return nil, err
 	}, nil
 }

@@ -32,16 +32,17 @@ type remoteTarget struct {
 	Online       bool   `json:"isOnline"`
 }
 
-// withTargets returns the parse function of an operation on the targets of the bucket in the URL.
+// withTargets turns run into an operation on the replication targets of the bucket in the URL. The outer function reads
+// the request, and the task that it returns runs after the authorization.
 func withTargets(run func(c *call, ref client.BucketRef, all []client.Target) (any, error)) func(*call) (task, error) {
 	return func(c *call) (task, error) {
-		of, err := c.scope()
+		scope, err := c.readBucket()
 		return func() (any, error) {
-			all, err := c.Store.ListTargets(c.ctx, of.Bucket)
+			all, err := c.Store.ListTargets(c.ctx, scope.Bucket)
 			if err != nil {
 				return nil, err
 			}
-			return run(c, of.Bucket, all)
+			return run(c, scope.Bucket, all)
 		}, err
 	}
 }
@@ -110,7 +111,8 @@ func backlog(waiting bool) func(*call, client.BucketRef, []client.Target) (any, 
 	}
 }
 
-// writeBacklog writes a line of JSON for each change in the backlog of a target.
+// writeBacklog writes a line of JSON for each change whose replication to t has failed and, if waiting is set, also for
+// those that are still pending.
 func (c *call) writeBacklog(w io.Writer, bucket string, t client.Target, waiting bool) error {
 	lines := json.NewEncoder(w)
 	for row, err := range replication.Backlog(c.ctx, c.Store, t, waiting) {

@@ -65,12 +65,11 @@ func (s *Service) Endpoint() request.Endpoint {
 	}
 }
 
-// path returns the path of a request to MinIO's admin API, such as v3/info, "" for other
-// requests. Clients of this API sign for an empty region, which few clients of S3 do. Only those
-// cannot use keys that begin with admin/v3/, another version or kms/v1/ in a bucket named minio.
+// path returns the path of a request to MinIO's admin API, such as v3/info, and "" for other requests.
 func (s *Service) path(r *http.Request) string {
 	path, ok := strings.CutPrefix(r.URL.Path, "/minio/admin/")
-	if strings.HasPrefix(r.URL.Path, "/minio/kms/v1/") { // another API of MinIO, for which there is advice
+	// MinIO's KMS API counts as the unavailable operation "kms", whose error says what to do instead.
+	if strings.HasPrefix(r.URL.Path, "/minio/kms/v1/") {
 		path = "v3/kms"
 		ok = true
 	}
@@ -82,6 +81,8 @@ func (s *Service) path(r *http.Request) string {
 	if !isVersion || operation == "" {
 		return ""
 	}
+	// The same URL could mean an object in a bucket named minio. Clients of the admin API sign for an empty region,
+	// which few clients of S3 do.
 	signedForEmptyRegion := strings.Contains(r.Header.Get("Authorization"), "//s3/aws4_request")
 	if !signedForEmptyRegion || request.VirtualBucket(r.Context(), r.Host, s.Domains) != "" {
 		return ""
@@ -91,7 +92,7 @@ func (s *Service) path(r *http.Request) string {
 
 // Serve handles a request to the API.
 func (s *Service) Serve(w http.ResponseWriter, r *request.Request, _ *request.Resource) error {
-	name, current := strings.CutPrefix(s.path(r.Request), "v3/")
+	name, isVersion3 := strings.CutPrefix(s.path(r.Request), "v3/")
 	op, known := operations()[name]
 	limit, err := s.newCall(r).maxBody(name, &op)
 	if err != nil {
@@ -101,7 +102,7 @@ func (s *Service) Serve(w http.ResponseWriter, r *request.Request, _ *request.Re
 	switch {
 	case err != nil:
 		return err
-	case !current:
+	case !isVersion3:
 		return errVersion
 	case !known || op.method != r.Method:
 		return unavailable(r.Method, name)
@@ -110,11 +111,12 @@ func (s *Service) Serve(w http.ResponseWriter, r *request.Request, _ *request.Re
 	c.Body = body
 	r.Writer.KeepMemory(int64(len(body)))
 	result, err := c.execute(&op)
+	// The audit log gets the decision, and the names and the status that the request was about.
 	c.Name("Status", c.Query.Get("status"))
 	r.Record.Decided(request.Verdict{Action: c.Action, Resource: c.Resource, Decision: c.Decision, Op: name,
 		Names: c.Names()})
 	if err != nil {
-		return c.failure(err)
+		return c.minioError(err)
 	}
 	return c.respond(w, &op, result)
 }
@@ -163,7 +165,7 @@ func (c *call) respond(w http.ResponseWriter, op *operation, result any) (err er
 		body, err = json.Marshal(result)
 	}
 	if err == nil && op.encrypted {
-		body, err = c.derive(api.Encrypt, body)
+		body, err = c.withCallersSecret(api.Encrypt, body)
 	}
 	if err != nil {
 		return err

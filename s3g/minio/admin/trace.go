@@ -79,14 +79,14 @@ func (s *followers) end() {
 	}
 }
 
-// add sends a request that has ended to the followers.
+// add sends a request that has ended to the callers of "mc admin trace".
 func (s *followers) add(o *request.Outcome) {
 	if !s.any.Load() {
 		return
 	}
 	line, err := json.Marshal(traced(o))
 	if err != nil {
-		return // there is no such request
+		return // cannot happen: traced returns only values that JSON can encode
 	}
 	line = append(line, '\n')
 	s.mu.Lock()
@@ -117,9 +117,9 @@ func traced(o *request.Outcome) any {
 	if o.Err != nil {
 		failure = o.Err.Error()
 	}
-	sent := time.Duration(0)
+	untilFirstByte := time.Duration(0)
 	if !w.Started.IsZero() {
-		sent = w.Started.Sub(r.Start)
+		untilFirstByte = w.Started.Sub(r.Start)
 	}
 	return object{
 		"type": ofS3, "nodename": r.Received.Host, "funcname": "s3." + r.Operation(), "time": r.Start,
@@ -134,7 +134,7 @@ func traced(o *request.Outcome) any {
 			"response": object{"time": r.Start.Add(took), "headers": redact.Headers(w.Header()),
 				"statuscode": w.Status},
 			"stats": object{"inputbytes": max(r.ContentLength, 0), "outputbytes": w.Bytes, "latency": took,
-				"timetofirstbyte": sent},
+				"timetofirstbyte": untilFirstByte},
 		},
 	}
 }
@@ -183,5 +183,5 @@ func (c *call) stillAllowed(op *operation) error {
 	}
 	again := c.newCall(r)
 	_, err = again.execute(op) // only authorizes, because the task of a trace does nothing
-	return again.failure(err)
+	return again.minioError(err)
 }

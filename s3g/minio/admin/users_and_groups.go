@@ -39,7 +39,7 @@ func policiesOf(s *iam.State, i *iam.Identity) []string {
 
 // addUser creates a user whose access key is its name, or changes the secret of an existing one.
 func addUser(c *call) (task, error) {
-	name, err := c.named("accessKey", "UserName")
+	name, err := c.readName("accessKey", "UserName")
 	if err != nil {
 		return nil, err
 	}
@@ -68,12 +68,14 @@ func (c *call) putUser(u iam.Identity, secret string) error {
 	dir := c.iam.Directory()
 	_, err := dir.CreateUser(c.ctx, u)
 	if iam.HasCode(err, "EntityAlreadyExists") {
-		changed := dir.Change(c.ctx, iam.User, u.Name, func(_ *iam.Tx, old *iam.Identity) error {
+		changeErr := dir.Change(c.ctx, iam.User, u.Name, func(_ *iam.Tx, old *iam.Identity) error {
 			old.Disabled = u.Disabled
 			return nil
 		})
-		if !iam.HasCode(changed, "NoSuchEntity") { // otherwise another user's name differs only in case
-			err = changed
+		// NoSuchEntity means that the existing user's name differs in case. The first error then says best what is
+		// wrong.
+		if !iam.HasCode(changeErr, "NoSuchEntity") {
+			err = changeErr
 		}
 	}
 	if err != nil || secret == "" {
@@ -83,14 +85,14 @@ func (c *call) putUser(u iam.Identity, secret string) error {
 }
 
 func removeUser(c *call) (task, error) {
-	name, err := c.named("accessKey", "UserName")
+	name, err := c.readName("accessKey", "UserName")
 	return func() (any, error) { return nil, c.iam.Directory().DeleteUser(c.ctx, name) }, err
 }
 
 // setStatus returns the operation that enables and disables users or groups.
 func setStatus(kind iam.Kind, parameter string) func(c *call) (task, error) {
 	return func(c *call) (task, error) {
-		name, err := c.named(parameter, nouns[kind]+"Name")
+		name, err := c.readName(parameter, nouns[kind]+"Name")
 		if err != nil {
 			return nil, err
 		}
@@ -98,7 +100,9 @@ func setStatus(kind iam.Kind, parameter string) func(c *call) (task, error) {
 		if to != api.Enabled && to != api.Disabled {
 			return nil, s3err.Argument("status", to, "The status must be enabled or disabled.")
 		}
-		if kind == iam.Group { // its status turns all its policies on or off
+		// The status turns all policies of the group on or off, so the caller needs the rights to attach and to detach
+		// them. In MinIO's language, admin:EnableGroup stands for all of these.
+		if kind == iam.Group {
 			c.needGroupSwitch(name, attaching)
 			c.needGroupSwitch(name, detaching)
 			for i := range c.needs {
@@ -120,6 +124,8 @@ func setStatus(kind iam.Kind, parameter string) func(c *call) (task, error) {
 			case iam.HasCode(err, "NoSuchEntity"):
 				err = c.iam.Directory().SetPersonDisabled(c.ctx, name, to == api.Disabled)
 			case err == nil && to == api.Disabled:
+				// The administrator may have meant a person with the same name, and must learn if that person can still
+				// sign in.
 				err = c.iam.Directory().CheckNamesakes(name)
 			}
 			return nil, err
@@ -139,8 +145,10 @@ func shownUser(s *iam.State, u *iam.Identity) user {
 	return user{PolicyName: policyNames(s, u), Status: status(u), MemberOf: u.Groups, UpdatedAt: u.Created}
 }
 
+// userInfo returns the task that describes the user in the URL. The task runs only if the URL is valid and the caller
+// is authorized.
 func userInfo(c *call) (task, error) {
-	name, err := c.named("accessKey", "UserName")
+	name, err := c.readName("accessKey", "UserName")
 	return func() (any, error) {
 		u, err := c.iam.Directory().Find(c.ctx, c.state, iam.User, name)
 		if err != nil {
@@ -170,6 +178,7 @@ func updateGroup(c *call) (task, error) {
 	if err := parseDocument(c.Body, &in); err != nil {
 		return nil, err
 	}
+	// The authorization reads the group from c.Form, and checks c.needs. c.Name is for the audit log.
 	c.Form.Set("GroupName", in.Group)
 	c.Name("UserName", in.Members...)
 	switch {
@@ -179,6 +188,7 @@ func updateGroup(c *call) (task, error) {
 		c.needs = []need{{action: "iam:RemoveUserFromGroup"}}
 	default:
 		c.needs = []need{{action: "iam:DeleteGroup"}}
+		// Deleting a group also detaches its policies.
 		c.needGroupSwitch(in.Group, detaching)
 	}
 	return func() (any, error) {
@@ -189,9 +199,10 @@ func updateGroup(c *call) (task, error) {
 		if in.IsRemove && c.state.Identity(iam.Group, in.Group) == nil {
 			return nil, errNoGroup
 		}
-		for _, name := range in.Members { // all or none
+		// All users are looked up first, so that a wrong name changes nothing.
+		for _, name := range in.Members {
 			if _, err := dir.Find(c.ctx, c.state, iam.User, name); err != nil {
-				c.Form.Del("GroupName") // so that failure reports a missing user, not a missing group
+				c.Form.Del("GroupName") // so that minioError reports a missing user, not a missing group
 				return nil, err
 			}
 		}
@@ -219,8 +230,10 @@ func updateGroup(c *call) (task, error) {
 var errNoGroup = &s3err.Error{Code: "XMinioAdminNoSuchGroup", Message: "The specified group does not exist.",
 	Status: http.StatusNotFound}
 
+// groupInfo returns the task that describes the group in the URL. The task runs only if the URL is valid and the caller
+// is authorized.
 func groupInfo(c *call) (task, error) {
-	name, err := c.named("group", "GroupName")
+	name, err := c.readName("group", "GroupName")
 	return func() (any, error) {
 		g := c.state.Identity(iam.Group, name)
 		if g == nil {

@@ -22,7 +22,8 @@ const directoryEntry = "PK\x01\x02"
 // ImportMemory estimates how many bytes the import of a zip file takes, without keeping its content. The estimate
 // ends soon after it exceeds limit. Errors in the file are left to Unzip.
 func ImportMemory(zipped []byte, limit int64) int64 {
-	// Package zip reads the whole directory, whatever number of entries the file declares.
+	// The files are counted by the signatures of their directory entries, because package zip reads all entries,
+	// whatever number the file declares.
 	e := estimate{bytes: fileMemory * int64(bytes.Count(zipped, []byte(directoryEntry)))}
 	if e.bytes > limit {
 		return e.bytes
@@ -54,6 +55,7 @@ func ImportMemory(zipped []byte, limit int64) int64 {
 // estimate adds up the memory for the text that is written to it.
 type estimate struct{ bytes int64 }
 
+// Write adds the memory that importing text will take to the estimate. It does not keep the text.
 func (e *estimate) Write(text []byte) (int, error) {
 	for _, b := range text {
 		switch {

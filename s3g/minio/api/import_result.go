@@ -38,7 +38,8 @@ const (
 	OutsideGroupEntity = "policies of the group"
 )
 
-// Add adds a difference. It is also a failure, unless the export lacks the entity.
+// Add records a difference. It is also listed as a failure for MinIO's clients, unless it is an Extra, which only the
+// store has.
 func (r *ImportResult) Add(d Difference) {
 	r.Differences = append(r.Differences, d)
 	reason := d.Reason
@@ -46,6 +47,7 @@ func (r *ImportResult) Add(d Difference) {
 		reason = "it stays as it is, although these differ: " + reason
 	}
 	if list := r.Failed.of(d.Entity); d.Kind != Extra {
+		// The reason goes into the name, because MinIO's clients show nothing else.
 		*list = append(*list, Failure{Name: d.Name + " (" + cmp.Or(d.Refusal, reason, d.Kind) + ")"})
 	}
 }
