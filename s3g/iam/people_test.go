@@ -25,7 +25,8 @@ func TestFullDiskRefusesOnlyNewPeopleAndNames(t *testing.T) {
 		caller := &Caller{WebIdentity: "id.example.com " + subject}
 		c := &call{Request: &Request{Caller: caller}, Service: s, ctx: t.Context(), state: s.dir.state.Load()}
 		c.web = &webIdentity{claims: map[string]any{"preferred_username": name}}
-		_, err := c.issueCredentials(&token{Kind: roleSession, WebIdentity: caller.WebIdentity}, defaultSession, maxRoleSession)
+		_, err := c.issueCredentials(&token{Kind: roleSession, WebIdentity: caller.WebIdentity},
+			defaultSession, maxRoleSession)
 		return err
 	}
 	if err := signIn("1", "ann"); err != nil {
