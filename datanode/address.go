@@ -24,21 +24,21 @@ func (s *Server) node(ctx context.Context) (*commonpb.Node, error) {
 		return n, nil
 	}
 	s.mu.Lock()
-	known := s.address
+	advertisedHost := s.address
 	s.mu.Unlock()
-	if known == "" {
+	if advertisedHost == "" {
 		host, err := s.advertised(ctx)
 		if err != nil {
 			return nil, err
 		}
-		known = host
+		advertisedHost = host
 		s.mu.Lock()
 		s.address = host
 		s.mu.Unlock()
 	}
-	n.Address = joinPort(known, s.rpcAddr)
+	n.Address = joinPort(advertisedHost, s.rpcAddr)
 	if a := s.HTTPAddr(); a != "" {
-		n.HttpAddress = joinPort(known, a)
+		n.HttpAddress = joinPort(advertisedHost, a)
 	}
 	return n, nil
 }

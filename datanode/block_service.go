@@ -107,6 +107,8 @@ func (s *Server) ListBlocks(ctx context.Context, req *dnpb.ListBlocksRequest) (*
 	if err := s.guard.allow(ctx, req.GetToken(), use); err != nil {
 		return nil, err
 	}
+	// A check of the store can ask for an inspection of the log, which describes what is wrong and what it has
+	// repaired.
 	var damage, mended string
 	if req.GetInspect() != dnpb.ListBlocksRequest_NONE {
 		var err error

@@ -64,8 +64,8 @@ func (c *comparison) noResponse() {
 	c.due = c.due || lostAllOMs
 }
 
-// handleResponse handles a heartbeat response of om. A leader that wants a full report does not know
-// this datanode, so it has restarted.
+// handleResponse starts the comparisons that are due when the leader answers a heartbeat. A leader that wants a full
+// report has restarted, possibly with other metadata, so all containers are compared again.
 func (c *comparison) handleResponse(l *link, response *dnpb.HeartbeatResponse) {
 	if !response.GetLeader() {
 		return
@@ -88,12 +88,12 @@ func (c *comparison) handleResponse(l *link, response *dnpb.HeartbeatResponse) {
 // report tells om that a replica is incomplete, in the form of a bad block without a local id.
 func (c *comparison) report(container uint64) {
 	if c.s.bad.add(&commonpb.BlockID{Container: container}, errIncomplete) {
-		c.s.wake()
+		c.s.heartbeatSoon()
 	}
 }
 
-// set records whether the replica of a container lacks blocks, and reports one that does.
-func (c *comparison) set(container uint64, incomplete bool) {
+// setIncomplete records whether the replica of a container lacks blocks, and reports one that does.
+func (c *comparison) setIncomplete(container uint64, incomplete bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !incomplete {
@@ -104,8 +104,9 @@ func (c *comparison) set(container uint64, incomplete bool) {
 	c.report(container)
 }
 
-// remember records that a repair has left a replica incomplete. The leader knows that, but the next one does not.
-func (c *comparison) remember(container uint64) {
+// rememberIncomplete records that a repair has left a replica incomplete. The leader knows that, but the next one does
+// not.
+func (c *comparison) rememberIncomplete(container uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.incomplete[container] = true
@@ -134,7 +135,7 @@ func (c *comparison) run(ctx context.Context) {
 		created := c.created
 		c.due = false
 		c.created = nil
-		c.running = all
+		c.running = all // heartbeats tell om only of a comparison of all containers
 		c.mu.Unlock()
 		if all {
 			c.allContainers(ctx)
@@ -146,6 +147,7 @@ func (c *comparison) run(ctx context.Context) {
 	}
 }
 
+// allContainers compares every replica and shard of this datanode with om's lists of blocks.
 func (c *comparison) allContainers(ctx context.Context) {
 	reports, _, _ := c.s.set.Reports(0)
 	start := time.Now()
@@ -159,7 +161,8 @@ func (c *comparison) allContainers(ctx context.Context) {
 		Dur("took", time.Since(start)).Msg("containers compared with the metadata server's list")
 }
 
-// container compares one replica or shard, and retries until om has answered.
+// container compares one replica or shard with om's list of blocks, and records whether it is incomplete. It retries
+// while om is unavailable.
 func (c *comparison) container(ctx context.Context, log store.LogID) {
 	id := log.Container
 	for ctx.Err() == nil {
@@ -169,12 +172,12 @@ func (c *comparison) container(ctx context.Context, log store.LogID) {
 			if lacks {
 				c.s.log.Error().Uint64("container", id).Msg("the replica lacks blocks that the metadata server lists")
 			}
-			c.set(id, lacks)
+			c.setIncomplete(id, lacks)
 			return
 		case errors.Is(err, ozerr.ContainerNotFound):
-			return // at om or here; om compares the container reports
+			return // om or this datanode lacks the whole container, which om sees from the heartbeats
 		case errors.Is(err, ozerr.DiskFailed): // om must not count on a replica whose index cannot be read
-			c.set(id, true)
+			c.setIncomplete(id, true)
 			return
 		case ozerr.CodeOf(err) != ozerr.Unavailable:
 			c.s.log.Warn().Err(err).Uint64("container", id).Msg("replica not compared with the metadata server's list")
@@ -190,11 +193,11 @@ func (c *comparison) lacks(ctx context.Context, log store.LogID) (bool, error) {
 	id := log.Container
 	for after := uint64(0); after < math.MaxUint64; {
 		start := time.Now()
-		page, err := listBlocksAtOM(ctx, c.s.cfg.Leader, id, after, 0)
+		page, err := listBlocksAtOM(ctx, c.s.cfg.Leader, id, after, defaultPageSize)
 		if err != nil {
 			return false, err
 		}
-		if !c.s.isInReplicaSet(page.GetContainer(), log.Shard) {
+		if !c.s.isInReplicaSet(page.GetContainer(), log.Shard) { // om does not count on this log
 			return false, nil
 		}
 		took := time.Since(start)

@@ -20,8 +20,8 @@ import (
 
 // Times of heartbeats besides the configured interval.
 const (
-	firstRetry       = 20 * time.Millisecond // doubled after each failure, up to lastRetry
-	lastRetry        = time.Second
+	firstRetry       = 20 * time.Millisecond // doubled after each failure, up to longestRetry
+	longestRetry     = time.Second
 	coalesceTime     = 20 * time.Millisecond // between a change and its report
 	heartbeatTimeout = 5 * time.Second
 )
@@ -37,9 +37,9 @@ type link struct {
 	version string // of this build
 
 	// Only run uses these.
-	since    uint64 // clock up to which this om knows all changes; 0: it knows none
-	lastFull time.Time
-	sent     uint64 // heartbeats, answered or not
+	reportedUpTo uint64 // clock up to which this om knows all changes; 0: it knows none
+	lastFull     time.Time
+	sent         uint64 // heartbeats, answered or not
 
 	alive atomic.Bool // the last heartbeat was answered
 
@@ -100,7 +100,7 @@ func (l *link) failed(order uint64, err error) {
 
 // run sends heartbeats until ctx ends.
 func (l *link) run(ctx context.Context) {
-	backoff := ticks.Backoff{First: firstRetry, Longest: lastRetry}
+	backoff := ticks.Backoff{First: firstRetry, Longest: longestRetry}
 	warned := false
 	for ctx.Err() == nil {
 		again, err := l.sendHeartbeat(ctx)
@@ -108,7 +108,7 @@ func (l *link) run(ctx context.Context) {
 			wait := backoff.Next()
 			wasAlive := l.alive.Swap(false)
 			// An om that has never answered may be starting too, so that warning waits for the longest pause.
-			staysSilent := wait == lastRetry && !warned
+			staysSilent := wait == longestRetry && !warned
 			if wasAlive || staysSilent {
 				warned = true
 				l.s.log.Warn().Err(err).Msg("no answer from the metadata server that this datanode can use")
@@ -119,7 +119,7 @@ func (l *link) run(ctx context.Context) {
 		}
 		backoff.Reset()
 		l.alive.Store(true)
-		if again {
+		if again { // om wants the next heartbeat at once
 			ticks.Wait(ctx, coalesceTime, l.wake)
 		} else if ticks.Wait(ctx, untilHeartbeat(l.s.cfg.Heartbeat), l.wake) {
 			ticks.Sleep(ctx, coalesceTime) // so that a burst of changes shares one heartbeat
@@ -157,11 +157,11 @@ func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	foreign := l.refused() != nil
-	probe := l.s.probes.latest() // first, because the heartbeat covers only probes that began before it
-	hb, now := l.newHeartbeat(node, foreign)
+	foreign := l.refused() != nil // this om had other metadata at its last response
+	probe := l.s.probes.latest()  // first, because the heartbeat covers only probes that began before it
+	hb, changesUpTo := l.newHeartbeat(node, foreign)
 	response, err := l.om.Heartbeat(ctx, hb)
-	if errors.Is(err, ozerr.DuplicateNode) {
+	if errors.Is(err, ozerr.DuplicateNode) { // another datanode has the same id, so this one stops
 		l.s.fail(err)
 	}
 	if err != nil {
@@ -170,25 +170,27 @@ func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 	err = l.s.checkOM(ctx, l, response)
 	if errors.Is(err, errForeignOM) {
 		l.setRefused(err)
-		if l.s.cfg.Cluster == nil {
+		if l.s.cfg.Cluster == nil { // the only om is the one in this process
 			l.s.fail(err) // no other om can answer
 		}
 	}
 	if err != nil {
 		return false, err
 	}
-	if foreign || hb.Recovery != l.s.latest.get().recovery { // the om has not taken the reports, and needs all
+	// The datanode follows this om now, but did not when it built the heartbeat. So the om has not taken the reports,
+	// and gets a full report at once.
+	if foreign || hb.Recovery != l.s.latest.get().recovery {
 		l.setRefused(nil)
-		l.since = 0
+		l.reportedUpTo = 0
 		return true, nil
 	}
 	l.s.guard.addKeys(response.GetTokenKeys())
-	l.since = now
+	l.reportedUpTo = changesUpTo
 	if hb.FullReport {
 		l.lastFull = time.Now()
 	}
 	if response.GetWantFullReport() {
-		l.since = 0
+		l.reportedUpTo = 0
 	}
 	l.mu.Lock()
 	// Orders that have ended during the call stay for the next heartbeat.
@@ -207,12 +209,12 @@ func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 	return response.GetWantFullReport(), nil
 }
 
-// newHeartbeat returns the next heartbeat, and the clock up to which it contains all changes. An om of another cluster
-// gets no reports.
+// newHeartbeat returns the next heartbeat, and the store's counter of changes up to which it reports the containers.
+// foreign says that the om has other metadata than this datanode follows. Such an om gets no container reports.
 func (l *link) newHeartbeat(node *commonpb.Node, foreign bool) (*dnpb.Heartbeat, uint64) {
-	since := l.since
+	since := l.reportedUpTo
 	if time.Since(l.lastFull) > l.s.cfg.FullReport {
-		since = 0
+		since = 0 // all containers, not only the changed ones
 	}
 	// Orders are read first, so that the reports show the effect of every finished order.
 	l.mu.Lock()
@@ -234,7 +236,9 @@ func (l *link) newHeartbeat(node *commonpb.Node, foreign bool) (*dnpb.Heartbeat,
 	}
 	l.sent++
 	latest := l.s.latest.get()
-	comparing, term := l.s.compare.progress() // before the bad blocks, which hold its results
+	// The comparison with om's lists reports its findings as bad blocks. Its progress is read first, so that no
+	// heartbeat calls it finished without carrying the findings.
+	comparing, term := l.s.compare.progress()
 	hb := &dnpb.Heartbeat{
 		Process: l.process, Sequence: l.sent, Shards: shards,
 		DoneOrders: done, FailedOrders: fails, BadBlocks: l.s.bad.next(),

@@ -108,6 +108,7 @@ func (id *identity) claimAll(dirs []string, timeout time.Duration) error {
 			isNew, err = id.claim(dir)
 		}
 		switch {
+		// A directory of another datanode or of an older format stops the start. One that merely fails is left out.
 		case errors.Is(err, errRefused), errors.Is(err, dataformat.ErrOlder):
 			return err
 		case err != nil:
@@ -118,6 +119,7 @@ func (id *identity) claimAll(dirs []string, timeout time.Duration) error {
 		}
 		id.dirs = append(id.dirs, dir)
 	}
+	// A directory that looks new, but that the others list as used before, has lost its disk.
 	known, err := id.knownDirs()
 	if err != nil {
 		return err
@@ -207,7 +209,9 @@ func (id *identity) excludeMissing(fresh []string, known map[string]bool) (rest 
 
 // warnRemoved logs directories that were in use and are not configured any more.
 func (id *identity) warnRemoved(configured []string, known map[string]bool) {
-	if len(known) == 1 { // this list was read from the only directory, which is therefore here, perhaps at a new path
+	// If there was only one directory, the list was read from that directory. So it is still here, perhaps at a new
+	// path.
+	if len(known) == 1 {
 		return
 	}
 	for _, dir := range slices.Sorted(maps.Keys(known)) {
@@ -288,6 +292,7 @@ func (id *identity) check(dir, version, node, cluster string) error {
 
 // initialize writes our id to new directories. The version is first, so that a directory
 // with an id always has one. Then it updates the list of directories in all of them.
+// known are the directories that were in use before this start.
 func (id *identity) initialize(fresh []string, known map[string]bool) error {
 	if id.node == "" {
 		id.node = uuid.NewString()
@@ -307,17 +312,19 @@ func (id *identity) initialize(fresh []string, known map[string]bool) error {
 		id.restoreCopies(dir)
 	}
 	for _, dir := range fresh {
+		// With this file an operator allows the use of an empty directory. The permission is used up now.
 		if err := id.fs.Remove(path.Join(dir, newFile)); err != nil && !isNotExist(err) {
 			return err
 		}
 	}
 	if id.cluster != "" {
-		return id.join(id.cluster)
+		return id.join(id.cluster) // writes the cluster's id to the directories that lack it
 	}
 	return nil
 }
 
-// writeDirs records the directories in use, and the excluded ones that have blocks.
+// writeDirs writes the list of data directories to each directory in use. An excluded directory stays on the list if it
+// was in use before (known), so that a later start does not take its empty mount point for a new directory.
 func (id *identity) writeDirs(known map[string]bool) error {
 	all := slices.Clone(id.dirs)
 	for dir := range id.excluded {
@@ -358,12 +365,14 @@ func (id *identity) record(dir, cluster string) error {
 	return id.write(dir, clusterFile, cluster)
 }
 
+// release stops watching the data directories, and unlocks them.
 func (id *identity) release() error {
 	for _, stop := range id.watches {
 		stop()
 	}
 	var errs []error
 	for _, lock := range id.locks {
+		// Closing a real file is not enough, because a child process that is just starting may share it.
 		if file, onDisk := lock.(*os.File); onDisk {
 			errs = append(errs, dirlock.Unlock(file))
 		} else {

@@ -52,14 +52,14 @@ func (id *identity) read(dir, name string) (string, error) {
 	mayBeEmpty := missing || name == dirsFile
 	if err != nil && !missing {
 		// A bad sector costs only this file. Any other error may be a failure of the disk.
-		replaceable := saved != "" || name == dirsFile
+		replaceable := saved != "" || name == dirsFile // each start writes the list of directories anew
 		if !replaceable || !id.hasBadSector(dir, name) {
 			return "", err
 		}
 	}
 	text := strings.TrimSpace(strings.Trim(string(b), "\x00"))
 	switch {
-	case saved != "" && saved != text:
+	case saved != "" && saved != text: // the copy wins, because only the copy has a checksum
 		err := id.put(dir, name, saved+"\n")
 		id.log.Error().AnErr("error", err).Str("dir", dir).Str("file", name).Str("had", fmt.Sprintf("%.60q", text)).
 			Str("has", saved).
@@ -105,7 +105,8 @@ func (id *identity) put(dir, name, content string) error {
 	return vfs.WriteFile(id.fs, path.Join(dir, name), []byte(content))
 }
 
-// restoreCopies writes missing or damaged copies. The datanode works without them.
+// restoreCopies writes the checksummed copies of the id files in dir that are missing or damaged. Errors are only
+// logged, because the datanode works without the copies.
 func (id *identity) restoreCopies(dir string) {
 	for _, name := range copiedFiles {
 		text, err := id.read(dir, name)

@@ -22,10 +22,11 @@ var errForeignOM = errors.New("metadata server ignored")
 
 // checkOM returns errForeignOM unless this datanode follows the om that has sent the response. A new datanode follows
 // the first om that answers. Others change only to a later recovery of their cluster, and only if an operator says so.
+// A recovery is a restoration of om's metadata, and later ones have higher numbers.
 func (s *Server) checkOM(ctx context.Context, l *link, response *dnpb.HeartbeatResponse) error {
 	cluster := response.GetClusterId()
 	recovery := response.GetRecovery()
-	if cluster == "" {
+	if cluster == "" { // the om names no cluster, so there is nothing to compare
 		return nil
 	}
 	if own, err := s.joinCluster(ctx, cluster, recovery); err != nil {
@@ -33,7 +34,7 @@ func (s *Server) checkOM(ctx context.Context, l *link, response *dnpb.HeartbeatR
 	} else if own != cluster {
 		return fmt.Errorf("%w: %s belongs to cluster %s, this datanode to %s", errForeignOM, l, cluster, own)
 	}
-	if response.GetAdopt() {
+	if response.GetAdopt() { // an operator has approved this om's recovery
 		if err := s.followRecovery(recovery); err != nil {
 			return err
 		}
@@ -51,6 +52,7 @@ func (s *Server) checkOM(ctx context.Context, l *link, response *dnpb.HeartbeatR
 
 // joinCluster returns the cluster of this datanode. A new datanode records the given one first, if most of the
 // configured oms belong to it.
+// Otherwise it records nothing, and returns the cluster of the majority.
 func (s *Server) joinCluster(ctx context.Context, cluster string, recovery uint64) (string, error) {
 	if own := s.cluster(); own != "" {
 		return own, nil
@@ -74,7 +76,7 @@ func (s *Server) joinCluster(ctx context.Context, cluster string, recovery uint6
 		return "", fmt.Errorf("recording the cluster: %w", err)
 	}
 	if s.cfg.Cluster != nil {
-		s.cfg.Cluster.Join(cluster)
+		s.cfg.Cluster.Join(cluster) // from now on, requests go only to oms of this cluster
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -85,6 +85,7 @@ func (m *metrics) operation(op string) *opMetrics {
 	}
 }
 
+// wrote counts a write request with n bytes. A probe stores nothing, and does not count.
 func (m *metrics) wrote(req *dnpb.WriteRequest, n int, start time.Time, err error) {
 	if req.GetProbe() {
 		return
@@ -130,8 +131,9 @@ type collector struct{ s *Server }
 
 func (c collector) Describe(ch chan<- *prometheus.Desc) { prometheus.DescribeByCollect(c, ch) }
 
+// Collect implements prometheus.Collector with the current state of the containers, disks and scrubbers.
 func (c collector) Collect(ch chan<- prometheus.Metric) {
-	if c.s.set == nil {
+	if c.s.set == nil { // the collector is registered, and thereby called, before the store is open
 		return
 	}
 	gauge := func(name, help string, v uint64, labels ...string) { // name and value of each label

@@ -37,6 +37,9 @@ func listBlocksAtOM(ctx context.Context, leader client.Submitter, id, after uint
 	return page, nil
 }
 
+// defaultPageSize is the limit of listBlocksAtOM that leaves the size of the page to om.
+const defaultPageSize = 0
+
 // lastOf returns the last block id that a page of om's list covers.
 func lastOf(page *ompb.ContainerBlocks) uint64 {
 	if !page.GetTruncated() {
@@ -105,7 +108,7 @@ func usedButAbsent(ctx context.Context, leader client.Submitter, id, after uint6
 	if len(absent) == 0 {
 		return nil, nil
 	}
-	again, err := listBlocksAtOM(ctx, leader, id, after, 0)
+	again, err := listBlocksAtOM(ctx, leader, id, after, defaultPageSize)
 	for _, b := range again.GetBlocks() {
 		if absent[b.GetLocal()] && !b.GetFreed() {
 			locals = append(locals, b.GetLocal())

@@ -39,9 +39,9 @@ func (o omState) before(other omState) bool {
 
 // latestOM is the omState of the latest leader. A file keeps it for the next start.
 type latestOM struct {
-	mu  sync.Mutex
-	now omState
-	led time.Time // when a leader last answered; zero: not since the start
+	mu          sync.Mutex
+	state       omState
+	leaderHeard time.Time // when a leader last answered; zero: not since the start
 
 	writing ticks.Mutex // held while the file is written
 }
@@ -49,35 +49,36 @@ type latestOM struct {
 func (l *latestOM) get() omState {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.now
+	return l.state
 }
 
 // sinceLed returns how long ago a leader answered, 0 if none has since the start.
 func (l *latestOM) sinceLed() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.led.IsZero() {
+	if l.leaderHeard.IsZero() {
 		return 0
 	}
-	return max(time.Since(l.led), time.Nanosecond) // 0 would mean never
+	return max(time.Since(l.leaderHeard), time.Nanosecond) // 0 would mean never
 }
 
-// acceptLeader records the state that a leader reports. It returns false if the datanode has just been
-// adopted by another recovery. In this case, the leader's orders must not be carried out.
+// acceptLeader records how far a leader's metadata has got, and when the leader has answered. It returns false if the
+// datanode has just begun to follow another recovery of the metadata. The leader's orders must then not be carried out.
 func (l *latestOM) acceptLeader(reported omState) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if reported.recovery != l.now.recovery {
+	if reported.recovery != l.state.recovery {
 		return false
 	}
-	l.led = time.Now()
-	if l.now.before(reported) { // a new leader may not have applied everything yet
-		l.now = reported
+	l.leaderHeard = time.Now()
+	if l.state.before(reported) { // a new leader may not have applied everything yet
+		l.state = reported
 	}
 	return true
 }
 
-// load reads the newest file in the data directories. A missing or damaged one is ignored.
+// load reads the file with om's state from each data directory, and keeps the most advanced state. A missing or damaged
+// file is ignored.
 func (l *latestOM) load(fsys vfs.FS, dirs []string) {
 	for _, dir := range dirs {
 		b, err := vfs.ReadFile(fsys, path.Join(dir, omStateFile), maxIDFile)
@@ -87,8 +88,8 @@ func (l *latestOM) load(fsys vfs.FS, dirs []string) {
 			continue
 		}
 		_, err = fmt.Sscanf(text, "recovery %d entry %d", &o.recovery, &o.acknowledged)
-		if err == nil && l.now.before(o) {
-			l.now = o
+		if err == nil && l.state.before(o) {
+			l.state = o
 		}
 	}
 }
@@ -112,7 +113,7 @@ func (s *Server) keepOMState(ctx context.Context, written omState) {
 		}
 		if err := s.saveOMState(); err != nil {
 			s.log.Warn().Err(err).Msg("could not write how far the metadata has got, will retry")
-			s.set.NoteError(err)
+			s.set.NoteError(err) // has the disks checked after an I/O error
 			continue
 		}
 		written = now
@@ -145,8 +146,8 @@ func (s *Server) followRecovery(recovery uint64) error {
 	}
 	s.latest.mu.Lock()
 	defer s.latest.mu.Unlock()
-	s.latest.now = next
-	s.latest.led = time.Time{}
+	s.latest.state = next
+	s.latest.leaderHeard = time.Time{} // no leader of this recovery has answered yet
 	return nil
 }
 

@@ -6,7 +6,7 @@ import (
 
 // Datanodes keep an om with older metadata from leading, and from deleting what that om does not know.
 func TestProgressOfOMNeverGoesBack(t *testing.T) {
-	l := latestOM{now: omState{recovery: 2, acknowledged: 10}}
+	l := latestOM{state: omState{recovery: 2, acknowledged: 10}}
 	for _, step := range []struct {
 		reported omState
 		obeyed   bool

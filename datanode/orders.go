@@ -28,22 +28,22 @@ type orders struct {
 	copies chan *dnpb.Order
 	rate   *rate.Limiter // of all copies together
 
-	mu       sync.Mutex
-	queued   map[uint64]bool        // waiting or running
-	repairs  map[store.LogID]uint64 // the latest order to repair
-	busy     map[store.LogID]bool   // being removed
-	lastCopy time.Time
+	mu              sync.Mutex
+	queued          map[uint64]bool        // waiting or running
+	lastRepairOrder map[store.LogID]uint64 // the latest order to repair
+	removing        map[store.LogID]bool   // being removed
+	lastCopy        time.Time
 }
 
 func newOrders(s *Server) *orders {
 	return &orders{
-		s:       s,
-		small:   make(chan *dnpb.Order, maxOrders),
-		copies:  make(chan *dnpb.Order, maxOrders),
-		rate:    limiter(s.cfg.CopyRate),
-		queued:  map[uint64]bool{},
-		repairs: map[store.LogID]uint64{},
-		busy:    map[store.LogID]bool{},
+		s:               s,
+		small:           make(chan *dnpb.Order, maxOrders),
+		copies:          make(chan *dnpb.Order, maxOrders),
+		rate:            limiter(s.cfg.CopyRate),
+		queued:          map[uint64]bool{},
+		lastRepairOrder: map[store.LogID]uint64{},
+		removing:        map[store.LogID]bool{},
 	}
 }
 
@@ -60,7 +60,8 @@ func (o *orders) add(list []*dnpb.Order, from *link) {
 		if r := order.GetReconcileContainer(); r != nil {
 			queue = o.copies
 			log := logOf(r)
-			o.repairs[log] = max(o.repairs[log], order.GetId()) // older orders to remove the log are refused
+			// From now on, older orders to remove the log are refused.
+			o.lastRepairOrder[log] = max(o.lastRepairOrder[log], order.GetId())
 		}
 		select {
 		case queue <- order:
@@ -80,6 +81,7 @@ func (o *orders) run(ctx context.Context) {
 	wg.Wait()
 }
 
+// work carries out the orders of a queue one at a time, each within timeout, until ctx ends.
 func (o *orders) work(ctx context.Context, queue <-chan *dnpb.Order, timeout time.Duration) {
 	for {
 		select {
@@ -91,6 +93,8 @@ func (o *orders) work(ctx context.Context, queue <-chan *dnpb.Order, timeout tim
 	}
 }
 
+// execute carries out an order, and has the result reported to every om. There is no result yet if a container still
+// waits for unfinished blocks, or if the datanode is stopping. om then repeats the order.
 func (o *orders) execute(ctx context.Context, order *dnpb.Order, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -119,6 +123,7 @@ func (o *orders) execute(ctx context.Context, order *dnpb.Order, timeout time.Du
 	delete(o.queued, order.GetId())
 }
 
+// do carries out an order according to its kind.
 func (o *orders) do(ctx context.Context, order *dnpb.Order) error {
 	switch what := order.GetWhat().(type) {
 	case *dnpb.Order_DeleteBlocks:

@@ -21,10 +21,10 @@ func (s *Server) probe(ctx context.Context, req *dnpb.ProbeRequest) (*dnpb.Probe
 	for {
 		next := s.probes.pending(number, req.GetTerm())
 		if next == nil { // the leader has the heartbeat
-			hostname, _ := os.Hostname() // "" is no name
+			hostname, _ := os.Hostname() // after an error, the response has no name
 			return &dnpb.ProbeResponse{Hostname: hostname}, nil
 		}
-		s.wake()
+		s.heartbeatSoon()
 		select {
 		case <-next:
 		case <-ctx.Done():
@@ -57,7 +57,9 @@ func (p *probes) latest() uint64 {
 	return p.begun
 }
 
-// pending returns nil if the leader of a term has the reports for a probe, otherwise a channel to wait for.
+// pending returns nil if the leader of the term has received a heartbeat that was built after the probe with this
+// number began. Otherwise it returns a channel that is closed at a leader's next response, when the caller should ask
+// again.
 func (p *probes) pending(number, term uint64) <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -70,14 +72,16 @@ func (p *probes) pending(number, term uint64) <-chan struct{} {
 	return p.next
 }
 
-// handleResponse handles the response to a heartbeat that was begun after the probe with this number. The first
-// heartbeat to a new leader is not enough, because only the next one repeats the damage that the old leader knew.
+// handleResponse wakes the probes that wait for the leader's response to a heartbeat. hb was built after the probes up
+// to number had begun, so these are done if the leader now knows everything.
 func (p *probes) handleResponse(number uint64, hb *dnpb.Heartbeat, response *dnpb.HeartbeatResponse) {
 	if !response.GetLeader() {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	// The first heartbeat to a new leader still has the old term, and lacks the damage that only the old leader was
+	// told. A full list of bad blocks may have left some out.
 	knowsAllDamage := hb.ReportedTerm == response.Term && len(hb.BadBlocks) < maxBadSent
 	if knowsAllDamage && !response.WantFullReport {
 		p.reported = number

@@ -26,6 +26,8 @@ func Program() daemon.Program {
 	}
 }
 
+// openService starts the datanode of the program. With slots, several datanodes share the configured directories, and
+// each locks a subdirectory (a slot) of its own.
 func openService(_ context.Context, c *conf.Config, traces trace.TracerProvider,
 	log zerolog.Logger) (daemon.Service, error) {
 	var locks daemon.Closers
@@ -41,10 +43,11 @@ func openService(_ context.Context, c *conf.Config, traces trace.TracerProvider,
 	if err != nil {
 		return nil, errors.Join(err, locks.Close())
 	}
-	s.parts = append(locks, s.parts...)
+	s.parts = append(locks, s.parts...) // parts are closed in reverse order, so the slot is released last
 	return s, nil
 }
 
+// openConfigured starts a datanode with the settings of c.
 func openConfigured(c *conf.Config, traces trace.TracerProvider, log zerolog.Logger) (*Separate, error) {
 	if err := nameHost(c); err != nil {
 		return nil, err
@@ -74,6 +77,7 @@ func claimSlot(c *conf.Config) (*dirlock.Lock, error) {
 	for i, dir := range dirs {
 		dirs[i] = filepath.Join(dir, filepath.Base(slot.Dir))
 	}
+	// The last argument says where the new value comes from.
 	return slot, c.Set("hdds.datanode.dir", strings.Join(dirs, ","), "slot of "+c.Source("hdds.datanode.dir"))
 }
 

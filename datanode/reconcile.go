@@ -44,7 +44,7 @@ func (o *orders) reconcile(ctx context.Context, what *dnpb.ReconcileContainer) e
 		return ozerr.New(ozerr.InvalidArgument, "there is no %v", log.Shard)
 	}
 	o.mu.Lock()
-	removing := o.busy[log]
+	removing := o.removing[log]
 	o.mu.Unlock()
 	if removing {
 		return ozerr.New(ozerr.Unavailable, "container %d is being removed", what.GetContainer())
@@ -61,23 +61,24 @@ func (o *orders) repairLog(ctx context.Context, what *dnpb.ReconcileContainer) e
 		return err
 	}
 	err = o.newReconcile(what, repair).run(ctx)
-	whole := len(what.GetLocals()) == 0
+	coversAllBlocks := len(what.GetLocals()) == 0
 	hasFinished := err == nil || errors.Is(err, ozerr.BlockNotFound) // the latter: except for lost blocks
-	if whole && hasFinished {
+	if coversAllBlocks && hasFinished {
 		// Only closed containers are reconciled as a whole. This replica may be open if om did
 		// not know of it, for example because the datanode came back with another id.
 		err = cmp.Or(o.s.set.CloseLog(ctx, log), err)
 	}
-	if whole && errors.Is(err, ozerr.BlockNotFound) {
-		o.s.compare.remember(what.GetContainer())
+	if coversAllBlocks && errors.Is(err, ozerr.BlockNotFound) {
+		// The replica stays incomplete, of which a later leader must be told.
+		o.s.compare.rememberIncomplete(what.GetContainer())
 	}
 	if err == nil {
 		o.s.bad.repaired(what.GetContainer(), what.GetLocals())
 	}
-	if err == nil && whole {
-		o.s.compare.set(what.GetContainer(), false)
-		if derr := o.s.set.RemoveSpares(log); derr != nil {
-			o.s.log.Warn().Err(derr).Uint64("container", what.GetContainer()).Msg("removing a spare log failed")
+	if err == nil && coversAllBlocks {
+		o.s.compare.setIncomplete(what.GetContainer(), false)
+		if removeErr := o.s.set.RemoveSpares(log); removeErr != nil {
+			o.s.log.Warn().Err(removeErr).Uint64("container", what.GetContainer()).Msg("removing a spare log failed")
 		}
 	}
 	o.s.log.Info().Err(err).Uint64("container", log.Container).Stringer("log", log.Shard).
@@ -116,14 +117,16 @@ func (o *orders) newReconcile(what *dnpb.ReconcileContainer, repair *store.Repai
 	}
 }
 
-// run reconciles the container. A repair in place repairs what it can, even if some blocks fail.
-// om relies on BlockNotFound, which means that only blocks without a good copy are missing.
+// run reconciles the container, and finishes or aborts the repair. After an error a new log is discarded, whereas a
+// repair in place keeps what it has achieved. The error BlockNotFound tells om that the repair has finished, except for
+// blocks of which no source has a good copy.
 func (r *reconcile) run(ctx context.Context) error {
 	err := r.reconcileAll(ctx)
 	if err == nil {
+		// A block that no source has is not lost if it was deleted meanwhile.
 		r.lost, err = stillUsed(ctx, r.leader, r.order.GetContainer(), r.lost)
 	}
-	err = cmp.Or(err, r.retryable)
+	err = cmp.Or(err, r.retryable) // a temporary failure of one block, which has not stopped the others
 	if err == nil && r.repair.WritesNewLog() {
 		err = r.checkOldLogMayGo()
 	}
@@ -148,7 +151,7 @@ func (r *reconcile) reconcileAll(ctx context.Context) error {
 		return r.singleBlocks(ctx, slices.Sorted(slices.Values(locals)))
 	}
 	for after := uint64(0); after < math.MaxUint64; {
-		page, err := r.list(ctx, after, 0)
+		page, err := r.list(ctx, after, defaultPageSize)
 		if err != nil {
 			return err
 		}
@@ -170,6 +173,7 @@ func (r *reconcile) singleBlocks(ctx context.Context, locals []uint64) error {
 			return err
 		}
 		const verify = true
+		// The range (local-1, local] holds only this block.
 		if err := r.reconcilePage(ctx, page, local-1, local, verify); err != nil {
 			return err
 		}
@@ -179,7 +183,7 @@ func (r *reconcile) singleBlocks(ctx context.Context, locals []uint64) error {
 
 // listOne returns om's entry for a single block.
 func (r *reconcile) listOne(ctx context.Context, local uint64) (*ompb.ContainerBlocks, error) {
-	page, err := r.list(ctx, local-1, 1)
+	page, err := r.list(ctx, local-1, 1) // the first block from local on
 	if err != nil {
 		return nil, err
 	}
@@ -197,6 +201,7 @@ func (r *reconcile) list(ctx context.Context, after uint64, limit uint32) (*ompb
 // page.
 func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlocks, after, last uint64,
 	verify bool) error {
+	// The order is a conversion if this log has another scheme than the container, such as a shard made from replicas.
 	r.converts = page.GetContainer().Stripes() != ompb.SchemeOfShard(r.shard)
 	stored, err := r.storedBlocks(ctx, after, last)
 	if err != nil {
@@ -207,28 +212,29 @@ func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlock
 	g.SetLimit(fetchers)
 	var freed []uint64
 	for _, b := range page.GetBlocks() {
-		own, here := stored[b.GetLocal()]
+		own, inOldLog := stored[b.GetLocal()]
 		delete(stored, b.GetLocal()) // what remains are the blocks that om does not list
 		if b.GetFreed() {
 			// A freed block may still have readers. om orders its deletion after the grace period.
 			switch {
-			case r.converts && !here: // what the container has now will not be kept
+			case r.converts && !inOldLog: // the readers need a copy, because the logs of the old scheme will go
 				g.Go(func() error { return r.copyUnlisted(gctx, fromList(b), nil) })
-			case !r.converts && r.repair.WritesNewLog():
+			case !r.converts && r.repair.WritesNewLog(): // not copied, but recorded as deleted in the new log
 				freed = append(freed, b.GetLocal())
 			}
 			continue
 		}
+		// om lists the block, so it counts as live. Only a partial copy stays in quarantine until it is repaired.
 		if !r.repair.HasRemains(b.GetLocal()) {
 			r.repair.EndQuarantine(b.GetLocal())
 		}
-		g.Go(func() error { return r.reconcileBlock(gctx, fromList(b), own, here, verify) })
+		g.Go(func() error { return r.reconcileBlock(gctx, fromList(b), own, inOldLog, verify) })
 	}
-	unknown, err := r.unlistedBlocks(ctx, after, last, page, stored)
+	unlistedToCopy, err := r.unlistedBlocks(ctx, after, last, page, stored)
 	if err != nil {
 		return errors.Join(err, g.Wait())
 	}
-	for _, b := range unknown {
+	for _, b := range unlistedToCopy {
 		g.Go(func() error { return r.copyUnlisted(gctx, b, stored) })
 	}
 	if err := g.Wait(); err != nil {
@@ -253,12 +259,14 @@ func (r *reconcile) storedBlocks(ctx context.Context, after, last uint64) (map[u
 	return stored, err
 }
 
-// reconcileBlock makes sure that the replica holds one block that om lists. If here is set, the old log has the block
-// own with that id, which is used if it is good. Otherwise the block is fetched from the sources.
-func (r *reconcile) reconcileBlock(ctx context.Context, w wantedBlock, own store.Block, here, verify bool) error {
-	here = here && w.matches(own, r.shard)
-	if here {
+// reconcileBlock makes sure that the replica holds the block w, which om lists. With inOldLog, own describes the local
+// copy, which is used if it is good. Otherwise the block is fetched from the sources.
+func (r *reconcile) reconcileBlock(ctx context.Context, w wantedBlock, own store.Block, inOldLog, verify bool) error {
+	inOldLog = inOldLog && w.matches(own, r.shard)
+	if inOldLog {
 		var err error
+		// Keep verifies the block while it copies it. A repair in place trusts the block, unless it is told to verify,
+		// or an earlier repair could store only parts of it.
 		switch {
 		case r.repair.WritesNewLog():
 			err = r.repair.Keep(ctx, w.Local)
@@ -273,15 +281,15 @@ func (r *reconcile) reconcileBlock(ctx context.Context, w wantedBlock, own store
 			return err
 		}
 	}
-	err := r.fetch(ctx, w, here, r.put)
+	err := r.fetch(ctx, w, inOldLog, r.put)
 	switch {
 	case err == nil:
 		r.repair.EndQuarantine(w.Local)
 		return nil
 	case ctx.Err() != nil, errors.Is(err, errLocalStore):
 		return err
-	case isLost(err):
-		return r.keepRemains(ctx, w, here)
+	case isLost(err): // no source has the whole block intact
+		return r.keepRemains(ctx, w, inOldLog)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -290,27 +298,29 @@ func (r *reconcile) reconcileBlock(ctx context.Context, w wantedBlock, own store
 }
 
 // keepRemains records that a block cannot be fully repaired. If a new log is being written, the
-// remains of the block are copied from the old log, or else from the sources.
+// remains of the block (its intact units) are copied from the old log if that has the block, or else from the sources.
 //
 // Invariant: a unit of a listed block that could be read here before a repair can be read after it.
-func (r *reconcile) keepRemains(ctx context.Context, w wantedBlock, here bool) error {
+func (r *reconcile) keepRemains(ctx context.Context, w wantedBlock, inOldLog bool) error {
 	local := w.Local
 	var err error
-	if here {
+	if inOldLog {
 		if err = r.repair.KeepDamaged(ctx, local); err != nil && !isUnreadable(err) {
 			return err
 		}
 	}
-	kept := here && err == nil
+	kept := inOldLog && err == nil
 	newLogLacksRemains := !kept && r.repair.WritesNewLog()
 	if newLogLacksRemains && w.Length > format.Unit { // a lost block of one unit has no good unit left
-		if err := r.fetch(ctx, w, false, r.putRemains); err != nil && !isLost(err) {
+		const withOwnCopy = false
+		if err := r.fetch(ctx, w, withOwnCopy, r.putRemains); err != nil && !isLost(err) {
 			return err
 		}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.lost = append(r.lost, local)
+	// If the old log may still hide bytes of the block, checkOldLogMayGo will refuse to replace it.
 	r.suspicions[local] = r.suspicionAbout(kept, err)
 	return nil
 }
@@ -325,10 +335,8 @@ func isLost(err error) bool {
 	return errors.Is(err, ozerr.ChecksumMismatch) || errors.Is(err, ozerr.BlockNotFound)
 }
 
-// unlistedBlocks returns the blocks to copy although om does not list them: those of the
-// old replica, if a new log is built, and those of the sources unless the container is
-// fenced. A writer that lost this replica may still commit them, and the replicas would
-// then differ for a long time.
+// unlistedBlocks returns the blocks with ids in (after, last] that are to be copied although om's page does not list
+// them. stored are the unlisted blocks of the old log, which a new log takes over.
 func (r *reconcile) unlistedBlocks(ctx context.Context, after, last uint64, page *ompb.ContainerBlocks,
 	stored map[uint64]store.Block) ([]wantedBlock, error) {
 	all := map[uint64]wantedBlock{}
@@ -337,6 +345,8 @@ func (r *reconcile) unlistedBlocks(ctx context.Context, after, last uint64, page
 			all[b.Local] = unlisted(b, r.shard)
 		}
 	}
+	// Until om has fenced the container, a writer may still commit a block that only the sources have. This replica
+	// would then lack it for a long time, so such blocks are copied too, unless the order is only about single blocks.
 	coversWholeLog := r.repair.WritesNewLog() || len(r.order.GetLocals()) == 0
 	if coversWholeLog && !r.fenced {
 		listed := make(map[uint64]bool, len(page.GetBlocks()))
@@ -375,11 +385,10 @@ func (r *reconcile) hasShards() bool {
 // isDatanode reports whether a source is not the backup, which has only some of the blocks that om lists.
 func isDatanode(source *commonpb.Node) bool { return source.GetId() != ompb.BackupNode }
 
-// listSources calls visit with the blocks of the sources with ids in (after, last]. Sources
-// that do not answer are skipped, unless none answers; but see hasShards. A source on a failed disk
-// is skipped with shards too, because the order may be the one that replaces this source.
+// listSources calls visit with the blocks of the sources with ids in (after, last]. A source is a datanode or the
+// backup, and only datanodes can be listed. With replicas, one answer is enough.
 func (r *reconcile) listSources(ctx context.Context, after, last uint64, visit func(store.Block, dnpb.Shard)) error {
-	var failed, unreadable error
+	var noAnswerErr, diskErr error
 	nobodyToAsk := !slices.ContainsFunc(r.order.GetSources(), isDatanode)
 	answered := nobodyToAsk
 	for i, n := range r.order.GetSources() {
@@ -388,28 +397,30 @@ func (r *reconcile) listSources(ctx context.Context, after, last uint64, visit f
 		}
 		src, ok := r.nodes.Node(n).(lister)
 		if !ok {
-			failed = ozerr.New(ozerr.Unavailable, "datanode %s does not support listing its blocks", n.GetId())
+			noAnswerErr = ozerr.New(ozerr.Unavailable, "datanode %s does not support listing its blocks", n.GetId())
 			continue
 		}
 		switch err := r.listSource(ctx, src, n.GetId(), r.sourceShard(i), after, last, visit); {
 		case err == nil:
 			answered = true
 		case errors.Is(err, ozerr.DiskFailed):
-			unreadable = err
+			diskErr = err
 		default:
-			failed = err
+			noAnswerErr = err
 		}
 	}
-	mayHaveMissedBlocks := cmp.Or(failed, unreadable) != nil || nobodyToAsk
+	mayHaveMissedBlocks := cmp.Or(noAnswerErr, diskErr) != nil || nobodyToAsk
 	if r.indexFailed && mayHaveMissedBlocks {
-		r.suspectUnlisted()
+		r.suspectUnlisted() // only the old log, whose index is unreadable, may have them, so it may have to stay
 	}
 	hasBackup := slices.ContainsFunc(r.order.GetSources(), func(n *commonpb.Node) bool { return !isDatanode(n) })
 	switch {
 	case !answered && !hasBackup:
-		return cmp.Or(failed, unreadable)
+		return cmp.Or(noAnswerErr, diskErr)
 	case !answered || r.hasShards():
-		return failed
+		// With shards every datanode must answer, or a block could end up with too few pieces. A failed disk is
+		// excused, here and if the backup can stand in, because this order may be the one that replaces that source.
+		return noAnswerErr
 	}
 	return nil
 }
@@ -449,27 +460,31 @@ func listBlocks(ctx context.Context, src lister, req *dnpb.ListBlocksRequest) (*
 
 // copyUnlisted copies a block that no object uses, if there are good bytes of it
 // anywhere.
+// It tries the old log, whose blocks are in stored, and then the sources. A block that cannot be read is skipped,
+// unless a later attempt may succeed and the block may yet be needed.
 func (r *reconcile) copyUnlisted(ctx context.Context, w wantedBlock, stored map[uint64]store.Block) error {
-	_, here := stored[w.Local]
-	var ofOldLog error
-	if here {
-		ofOldLog = r.repair.Keep(ctx, w.Local)
-		if ofOldLog == nil {
+	_, inOldLog := stored[w.Local]
+	var oldLogErr error
+	if inOldLog {
+		oldLogErr = r.repair.Keep(ctx, w.Local)
+		if oldLogErr == nil {
 			return nil
 		}
-		if ctx.Err() != nil || !isUnreadable(ofOldLog) {
-			return ofOldLog
+		if ctx.Err() != nil || !isUnreadable(oldLogErr) {
+			return oldLogErr
 		}
 	}
-	err := r.fetch(ctx, w, here, r.put)
+	err := r.fetch(ctx, w, inOldLog, r.put)
 	if err == nil {
 		return nil
 	}
-	if r.indexFailed || errors.Is(ofOldLog, ozerr.DiskFailed) {
-		r.suspectUnlisted()
+	if r.indexFailed || errors.Is(oldLogErr, ozerr.DiskFailed) {
+		r.suspectUnlisted() // the old log may have good bytes that are only unreadable now, so it may have to stay
 	}
 	isSourceSilent := errors.Is(err, ozerr.Unavailable) || errors.Is(err, ozerr.Timeout)
-	isLastChance := r.converts && !r.fenced // the block may yet be committed, and the sources will be removed
+	// A conversion to another scheme removes its sources afterwards, and without a fence the block may yet be
+	// committed.
+	isLastChance := r.converts && !r.fenced
 	switch {
 	case ctx.Err() != nil, errors.Is(err, errLocalStore):
 		return err

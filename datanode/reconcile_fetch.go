@@ -34,10 +34,10 @@ type blockSource interface {
 // putter is put or putRemains.
 type putter func(context.Context, blockSource, *store.Block) error
 
-// fetch assembles a block from the intact units of its replicas or, failing that, from its shards. If
-// here is set, this datanode's damaged copy is one of the sources. If all sources fail, fetch returns
-// a transient error in preference to a permanent one.
-func (r *reconcile) fetch(ctx context.Context, w wantedBlock, here bool, put putter) error {
+// fetch assembles a block from the intact units of its replicas or, failing that, from its shards, and stores it with
+// put. withOwnCopy makes this datanode's damaged copy one of the sources. If all sources fail, fetch prefers a
+// transient error to a permanent one, so that the block does not count as lost while a retry may succeed.
+func (r *reconcile) fetch(ctx context.Context, w wantedBlock, withOwnCopy bool, put putter) error {
 	var best error
 	// done records the result of an attempt in best, and reports whether no further source should be tried.
 	done := func(err error) bool {
@@ -45,11 +45,11 @@ func (r *reconcile) fetch(ctx context.Context, w wantedBlock, here bool, put put
 		final := err == nil || isHopeless
 		hasTransientError := best != nil && !isLost(best)
 		if final || !hasTransientError {
-			best = ozerr.Wrap(ozerr.Unavailable, err, "block %d", w.Local)
+			best = ozerr.Wrap(ozerr.Unavailable, err, "block %d", w.Local) // nil stays nil, and a code is kept
 		}
 		return final
 	}
-	replicas, shards := r.sources(here)
+	replicas, shards := r.sources(withOwnCopy)
 	if len(replicas) > 0 {
 		src := r.readReplicas(w, replicas)
 		if done(put(ctx, src, &src.w.Block)) {
@@ -74,7 +74,8 @@ func (r *reconcile) fetchPieces(ctx context.Context, w wantedBlock, s ompb.Schem
 		BlockLength: w.Length, Crc32C: w.CRC, Token: r.order.GetToken()}
 	src := r.reader.ReadStripes(b, s, holders)
 	src.Background = true
-	if !w.hasCRC || w.Length == 0 { // om has no length of a block that was given back
+	// om may not know the length and checksum of a freed or unlisted block. Describe reads them from the shards into b.
+	if !w.hasCRC || w.Length == 0 {
 		if err := src.Describe(ctx); err != nil {
 			return err
 		}
@@ -117,7 +118,7 @@ func (r *reconcile) sourceShard(i int) dnpb.Shard {
 	return 0
 }
 
-func (r *reconcile) demote(node string, slow bool) {
+func (r *reconcile) setSlow(node string, slow bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.slow[node] = slow
@@ -129,7 +130,8 @@ func (r *reconcile) put(ctx context.Context, src blockSource, b *store.Block) er
 	if err != nil {
 		return err
 	}
-	// A damaged block may be beyond repair. If it has several chunks, that must show before the first is appended.
+	// An order that names blocks or verifies them is about damage, which may be beyond repair. A block of several
+	// chunks is then read once without being stored, so that futile attempts do not grow the log.
 	repairsDamage := len(r.order.GetLocals()) > 0 || r.verifiesInPlace()
 	if repairsDamage && b.Length > fetchStep {
 		if err := r.rehearse(ctx, src, b.Length, sums); err != nil {
@@ -147,6 +149,7 @@ func (r *reconcile) put(ctx context.Context, src blockSource, b *store.Block) er
 	} else {
 		err = r.repair.PutPiece(ctx, b.Local, length, next)
 	}
+	// Any other error is this datanode's own, and errLocalStore tells the caller not to try further sources.
 	isFaultOfSource := sourceFailed.Load() || errors.Is(err, ozerr.ChecksumMismatch)
 	if err != nil && !isFaultOfSource {
 		return errors.Join(errLocalStore, err)
@@ -174,6 +177,7 @@ func (r *reconcile) rehearse(ctx context.Context, src blockSource, blockLength u
 }
 
 // content returns the length of what this log stores of a block, and a function that returns the next n bytes of it.
+// A replica (shard 0) stores the block as read gives it. A shard stores its piece, which is computed from the block.
 func (r *reconcile) content(ctx context.Context, length uint64, sums []uint32,
 	read func(dst []byte, off uint64) error) (uint64, func(n int) ([]byte, error)) {
 	if r.shard == 0 {
@@ -207,6 +211,7 @@ type sourceReader struct {
 
 // Sums implements blockSource. It fills in the length and the checksum of s.w, if om has not listed them.
 func (s *sourceReader) Sums(ctx context.Context) ([]uint32, error) {
+	// The checksums come with the first chunk, which is kept in s.first for ReadAt.
 	resp, data, err := s.ask(ctx, 0, make([]byte, min(fetchStep, s.w.Length)))
 	if err != nil {
 		return nil, err
@@ -248,7 +253,8 @@ func (s *sourceReader) ReadAt(ctx context.Context, dst []byte, off uint64) (err 
 	return nil
 }
 
-// ask returns as many bytes as buf has, unverified.
+// ask reads len(buf) bytes of the block at off from the source, without verifying them. Until s.sums is known, it also
+// asks for the checksums of the whole block.
 func (s *sourceReader) ask(ctx context.Context, off uint64, buf []byte) (*dnpb.ReadResponse, []byte, error) {
 	resp, data, err := s.r.reader.ReadBlock(ctx, s.node, &dnpb.ReadRequest{
 		Block:  &commonpb.BlockID{Container: s.r.order.GetContainer(), Local: s.w.Local},

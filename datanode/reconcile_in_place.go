@@ -26,10 +26,11 @@ type readableError struct{ error }
 
 func (e *readableError) Unwrap() error { return e.error }
 
-// repairAndHeal is like repairLog, but also heals a damaged log that has to stay. The only log of a container is healed
-// first, which shows whether the log may go. Any other log is healed if its replacement finds no space.
+// repairAndHeal runs repairLog, which replaces a damaged log with a new one. In the two cases in which the damaged log
+// may have to stay, it also repairs the blocks inside that log (healInPlace).
 func (o *orders) repairAndHeal(ctx context.Context, what *dnpb.ReconcileContainer) error {
 	isOnlyLog := !slices.ContainsFunc(what.GetSources(), isDatanode)
+	// No other datanode has the container. The repair in place comes first, and shows whether the log may be given up.
 	if isOnlyLog {
 		healed, err := o.healInPlace(ctx, what)
 		if err != nil {
@@ -41,6 +42,7 @@ func (o *orders) repairAndHeal(ctx context.Context, what *dnpb.ReconcileContaine
 	if !errors.Is(err, ozerr.DiskFull) {
 		return err
 	}
+	// There is no space for a new log, but there may be enough for the bad blocks.
 	healed, healErr := o.healInPlace(ctx, what)
 	return cmp.Or(healErr, healed.addTo(err))
 }
@@ -49,14 +51,16 @@ func (o *orders) repairAndHeal(ctx context.Context, what *dnpb.ReconcileContaine
 // new log should be built.
 func (o *orders) healInPlace(ctx context.Context, what *dnpb.ReconcileContainer) (healing, error) {
 	repair, err := o.s.set.RepairDamagedInPlace(ctx, logOf(what), o.throttle)
-	if repair == nil {
+	if repair == nil { // there is no damaged log here, or err says why its repair cannot begin
 		return healing{}, err
 	}
+	// All blocks are verified, whichever the order names.
 	whole := proto.CloneOf(what)
 	whole.Locals = nil
 	whole.Verify = true
 	r := o.newReconcile(whole, repair)
 	err = r.run(ctx)
+	// With lost blocks, the old log must stay if it may still hide their bytes.
 	if _, lacks := errors.AsType[*lostError](err); lacks {
 		return healing{lost: r.lost}, r.checkOldLogMayGo()
 	}
@@ -64,7 +68,8 @@ func (o *orders) healInPlace(ctx context.Context, what *dnpb.ReconcileContainer)
 	return healing{readable: err == nil}, ctx.Err()
 }
 
-// addTo adds the result to the error of the rewrite, unless that error names lost blocks. err may be nil.
+// addTo attaches what the repair in place has found to err, the failure to build a new log, so that om learns it: which
+// blocks are lost, or that all are readable. nil stays nil, and so does an error that names lost blocks itself.
 func (h healing) addTo(err error) error {
 	_, namesLostBlocks := errors.AsType[*lostError](err)
 	switch {
@@ -72,7 +77,8 @@ func (h healing) addTo(err error) error {
 		return err
 	case len(h.lost) > 0:
 		return &lostError{h.lost, err}
-	case h.readable && errors.Is(err, ozerr.DiskFull): // other errors may come from new damage
+	// Only after a full disk are the blocks sure to be still readable. Other errors may come from new damage.
+	case h.readable && errors.Is(err, ozerr.DiskFull):
 		return &readableError{err}
 	}
 	return err

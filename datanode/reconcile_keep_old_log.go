@@ -30,7 +30,7 @@ func (r *reconcile) suspicionAbout(kept bool, readErr error) suspicion {
 	case r.indexFailed || errors.Is(readErr, ozerr.DiskFailed):
 		return unreadableNow
 	case !kept && isOnlyLog:
-		return behindDamage
+		return behindDamage // a damaged record may hide the bytes, and no other datanode has them
 	}
 	return noSuspicion
 }
@@ -49,16 +49,16 @@ func (r *reconcile) suspectUnlisted() {
 // checkOldLogMayGo returns an error if the old log may have needed bytes that the new log lacks.
 // The error names the lost blocks, unless a read may yet succeed.
 func (r *reconcile) checkOldLogMayGo() error {
-	worst := r.suspicions[anyUnlisted]
+	worst := r.suspicions[anyUnlisted] // one entry for all blocks that om does not list
 	for _, local := range r.lost {
 		worst = max(worst, r.suspicions[local])
 	}
 	err := ozerr.New(ozerr.DiskFailed, "container %d has blocks that no source has, and that are unreadable now",
 		r.order.GetContainer())
 	switch worst {
-	case unreadableNow:
+	case unreadableNow: // a read of the old log has failed, and may succeed later
 		return err
-	case behindDamage:
+	case behindDamage: // the bytes may be in the old log, but the record that locates them is damaged
 		return &lostError{r.lost, err}
 	}
 	return nil

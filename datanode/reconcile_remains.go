@@ -33,15 +33,15 @@ func (r *reconcile) putRemains(ctx context.Context, src blockSource, b *store.Bl
 		if err != nil {
 			return nil, nil, err
 		}
-		stored := crc32c.Units(nil, data, format.Unit)
+		storedSums := crc32c.Units(nil, data, format.Unit)
 		if r.shard == 0 { // a replica keeps the original checksums, which the zeros fail
-			copy(stored, sums[off/format.Unit:])
-		} else if remains.gap { // the right checksums of these cells are unknown, so they get wrong ones
-			for i := range stored {
-				stored[i] = ^stored[i]
+			copy(storedSums, sums[off/format.Unit:])
+		} else if remains.gap { // this part of the shard was computed from zeros, so its checksums are inverted
+			for i := range storedSums {
+				storedSums[i] = ^storedSums[i]
 			}
 		}
-		return data, stored, nil
+		return data, storedSums, nil
 	})
 }
 
@@ -61,6 +61,7 @@ type remainsReader struct {
 	gap bool // it has met a lost unit
 }
 
+// readAt fills dst with the block's bytes from off on. For a lost unit it gives zeros, and sets r.gap.
 func (r *remainsReader) readAt(ctx context.Context, dst []byte, off uint64) error {
 	if err := r.src.ReadAt(ctx, dst, off); !isLost(err) {
 		return err

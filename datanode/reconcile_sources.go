@@ -87,7 +87,7 @@ func (a *replicasReader) ReadAt(ctx context.Context, dst []byte, off uint64) err
 func (a *replicasReader) readFromOne(ctx context.Context, dst []byte, off uint64) (best error) {
 	for i, s := range a.replicas {
 		var err error
-		if s.sums == nil {
+		if s.sums == nil { // the first use of this replica: its checksums must agree with the wanted block
 			s.w = a.w
 			_, err = s.Sums(ctx)
 		}
@@ -102,8 +102,9 @@ func (a *replicasReader) readFromOne(ctx context.Context, dst []byte, off uint64
 		if ctx.Err() != nil {
 			return err
 		}
-		a.r.demote(s.node.GetId(), !isLost(err))
-		a.damaged = a.damaged || isUnreadable(err)
+		// A replica that has failed for another reason than bad or missing bytes is asked last for later blocks.
+		a.r.setSlow(s.node.GetId(), !isLost(err))
+		a.damaged = a.damaged || isUnreadable(err) // makes ReadAt try again unit by unit
 		if best == nil || isLost(best) {
 			best = ozerr.Wrap(ozerr.Unavailable, err, "from datanode %s", s.node.GetId())
 		}

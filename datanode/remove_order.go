@@ -15,7 +15,7 @@ import (
 // come from a deposed leader or may have waited for a long time, so remove first asks om whether the
 // replica has joined the replica set since. It also refuses if a later order repairs the replica, which may then
 // be about to join that set. Order ids keep increasing across leaders.
-func (o *orders) remove(ctx context.Context, order uint64, id store.LogID) error {
+func (o *orders) remove(ctx context.Context, orderID uint64, id store.LogID) error {
 	c, err := o.beforeRemoval(ctx, id.Container)
 	if err != nil {
 		return err
@@ -24,8 +24,8 @@ func (o *orders) remove(ctx context.Context, order uint64, id store.LogID) error
 		return ozerr.New(ozerr.InvalidRequest, "%v is not removed: this datanode is in its replica set", id)
 	}
 	o.mu.Lock()
-	stale := order < o.repairs[id]
-	o.busy[id] = !stale // no repair begins during the removal
+	stale := orderID < o.lastRepairOrder[id]
+	o.removing[id] = !stale // no repair begins during the removal
 	o.mu.Unlock()
 	if stale {
 		err = ozerr.New(ozerr.InvalidRequest, "%v is not removed: a later order was to repair it", id)
@@ -34,21 +34,21 @@ func (o *orders) remove(ctx context.Context, order uint64, id store.LogID) error
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	delete(o.busy, id)
-	if err == nil && o.repairs[id] < order {
-		delete(o.repairs, id)
+	delete(o.removing, id)
+	if err == nil && o.lastRepairOrder[id] < orderID {
+		delete(o.lastRepairOrder, id)
 	}
 	return err
 }
 
-// beforeRemoval asks om what a container consists of now. The result is nil for a container that om has retired,
-// but a container that om merely does not know is an error.
+// beforeRemoval asks om for the current description of a container, with its replica set. The result is nil if om has
+// retired the container on purpose. A container that om merely does not know is an error, so its log stays.
 func (o *orders) beforeRemoval(ctx context.Context, container uint64) (*ompb.ContainerInfo, error) {
 	if o.s.cfg.Leader == nil {
 		return nil, ozerr.New(ozerr.NotSupported,
 			"removing container %d needs a connection to the metadata server", container)
 	}
-	page, err := listBlocksAtOM(ctx, o.s.cfg.Leader, container, 0, 1)
+	page, err := listBlocksAtOM(ctx, o.s.cfg.Leader, container, 0, 1) // the smallest page: no block is needed
 	e, ok := errors.AsType[*ozerr.Error](err)
 	isNotFound := ok && e.Code == ozerr.ContainerNotFound
 	if isNotFound && e.Detail == ozerr.Retired {

@@ -20,31 +20,31 @@ type blockKey struct{ container, local uint64 }
 func (s *Server) badBlock(id *commonpb.BlockID, why error) {
 	s.metrics.bad.Inc()
 	if s.bad.add(id, why) {
-		s.wake()
+		s.heartbeatSoon()
 	}
 }
 
 // badBlocks are stored blocks that were found bad and have not been repaired. Each leader is told of them once,
 // because it must not count on their replicas.
 type badBlocks struct {
-	mu    sync.Mutex
-	list  map[blockKey]string // the reasons of those that have to be reported
-	known map[blockKey]string // of those that the leader knows
-	term  uint64              // of that leader
+	mu         sync.Mutex
+	unreported map[blockKey]string // the reasons of those that have to be reported
+	reported   map[blockKey]string // of those that the leader knows
+	term       uint64              // of that leader
 }
 
-// add remembers a block and reports whether it is new.
+// add queues a bad block for the next heartbeat. It returns false if the block is queued already, or the queue is full.
 func (b *badBlocks) add(id *commonpb.BlockID, why error) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	key := blockKey{id.GetContainer(), id.GetLocal()}
-	if _, have := b.list[key]; have || len(b.list) >= maxBad {
+	if _, have := b.unreported[key]; have || len(b.unreported) >= maxBad {
 		return false
 	}
-	if b.list == nil {
-		b.list = map[blockKey]string{}
+	if b.unreported == nil {
+		b.unreported = map[blockKey]string{}
 	}
-	b.list[key] = oneLine(why.Error())
+	b.unreported[key] = oneLine(why.Error())
 	return true
 }
 
@@ -52,7 +52,7 @@ func (b *badBlocks) add(id *commonpb.BlockID, why error) bool {
 func (b *badBlocks) next() (out []*dnpb.BadBlock) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for key, why := range b.list {
+	for key, why := range b.unreported {
 		if len(out) == maxBadSent {
 			break
 		}
@@ -66,17 +66,19 @@ func (b *badBlocks) next() (out []*dnpb.BadBlock) {
 func (b *badBlocks) delivered(list []*dnpb.BadBlock, term uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if term != b.term || b.known == nil {
-		maps.Copy(b.list, b.known) // a new leader must be told what the old one knew
-		b.known = map[blockKey]string{}
+	if term != b.term || b.reported == nil {
+		maps.Copy(b.unreported, b.reported) // a new leader must be told what the old one knew
+		b.reported = map[blockKey]string{}
 		b.term = term
 	}
 	for _, x := range list {
 		key := blockKey{x.GetBlock().GetContainer(), x.GetBlock().GetLocal()}
-		delete(b.list, key)
-		isWholeReplica := key.local == 0 // an incomplete one, which the comparison remembers
-		if !isWholeReplica && len(b.known) < maxBad {
-			b.known[key] = x.Reason
+		delete(b.unreported, key)
+		// Blocks are kept for the next leader. The id 0 stands for an incomplete replica, which the comparison with
+		// om's lists reports again by itself.
+		isWholeReplica := key.local == 0
+		if !isWholeReplica && len(b.reported) < maxBad {
+			b.reported[key] = x.Reason
 		}
 	}
 }
@@ -86,7 +88,7 @@ func (b *badBlocks) repaired(container uint64, locals []uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, local := range locals {
-		delete(b.known, blockKey{container, local})
+		delete(b.reported, blockKey{container, local})
 	}
 }
 

@@ -41,7 +41,7 @@ func (x *scrubbing) throttle(ctx context.Context, n int) error {
 }
 
 const (
-	scrubLook  = time.Minute // between checks whether a pass is due
+	scrubPoll  = time.Minute // between checks whether a pass is due
 	scrubRetry = time.Hour   // after a failed pass
 )
 
@@ -51,14 +51,15 @@ func (s *Server) scrub(ctx context.Context, x *scrubbing) {
 	period := s.cfg.ScrubInterval
 	wait := time.Duration(0)
 	for ticks.Sleep(ctx, wait) {
-		wait = min(scrubLook, period)
+		wait = min(scrubPoll, period)
 		if time.Now().Before(x.Due(period)) {
 			continue
 		}
 		const margin = 1.1 // so that the pass ends a little before the next one is due
-		needed := float64(x.Bytes()) / period.Seconds() * margin
-		x.rate.SetLimit(rate.Limit(max(float64(s.cfg.ScrubRate), needed, 1)))
-		x.rate.SetBurst(max(fetchStep, int(x.rate.Limit()))) // to make up for a pause for clients
+		neededRate := float64(x.Bytes()) / period.Seconds() * margin
+		x.rate.SetLimit(rate.Limit(max(float64(s.cfg.ScrubRate), neededRate, 1)))
+		// A burst of one second's bytes lets the scrubber catch up after it has paused for clients.
+		x.rate.SetBurst(max(fetchStep, int(x.rate.Limit())))
 		if err := x.Pass(ctx); err != nil && ctx.Err() == nil {
 			s.log.Warn().Err(err).Str("dir", x.dir).Msg("verifying blocks failed, will retry")
 			wait = min(scrubRetry, period)
@@ -93,18 +94,18 @@ const (
 
 // checkDisks checks every disk at each interval, and soon after a failed check or read.
 func (s *Server) checkDisks(ctx context.Context) {
-	again := false
+	lastCheckFailed := false
 	for {
 		wait := s.cfg.DiskCheckInterval
 		requests := s.set.CheckRequests()
-		if again {
+		if lastCheckFailed {
 			wait = min(wait, recheckAfter)
 			requests = nil // the next check is soon anyway
 		}
 		if !ticks.Wait(ctx, wait, requests) {
 			return
 		}
-		again = s.set.CheckDisks(ctx)
+		lastCheckFailed = s.set.CheckDisks(ctx)
 	}
 }
 

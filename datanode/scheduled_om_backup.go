@@ -29,8 +29,8 @@ const (
 	// here too: 1/10 of the interval. Backups are made that much earlier, so that none is older
 	// than the interval.
 	sharedBackup = 10
-	// backupChecked is how often the newest base and its changes are verified.
-	backupChecked = 24 * time.Hour
+	// backupVerifyInterval is how often the newest base and its changes are verified.
+	backupVerifyInterval = 24 * time.Hour
 	// longestBackOff limits the pause after a base that has failed.
 	longestBackOff = time.Hour
 	// lateBackup is the number of intervals without a successful backup after which om is told.
@@ -65,9 +65,10 @@ func (a *backupAge) late() time.Duration {
 // that has lost every om can be restored from its datanodes. Copying a new base (a full export) can
 // take hours, so changes are still added to the old base meanwhile.
 func (s *Server) keepBackups(ctx context.Context) {
-	// om may hand out a backup that it made a little earlier for another datanode. The pause is shorter by that age.
+	// om may hand out a backup that it made for another datanode up to a tenth of the interval ago. The pause is
+	// shorter by that tenth, so that the backup here never gets older than the interval.
 	pause := s.cfg.OMBackup - s.cfg.OMBackup/sharedBackup
-	s.backup.set(time.Now(), pause)
+	s.backup.set(time.Now(), pause) // whether the backup is overdue counts from this start
 	if chain, err := ombackup.Newest(s.backupsDir()); err == nil {
 		s.lastBackup.CompareAndSwap(nil, &chain)
 	}
@@ -82,19 +83,21 @@ func (s *Server) keepBackups(ctx context.Context) {
 		if isBaseDue || errors.Is(err, ombackup.ErrNeedsBase) {
 			signal(baseDue) // unless one is being copied
 		}
-		if !errors.Is(err, ombackup.ErrNeedsBase) {
+		if !errors.Is(err, ombackup.ErrNeedsBase) { // otherwise keepBases records the result
 			s.noteBackup(ctx, pause, err)
 		}
 	}
 }
 
-// keepBases copies a base whenever one is due, and when the newest one or its changes are damaged.
+// keepBases copies a base (a full export of om's metadata) when due receives, or when the periodic verification finds
+// the backup damaged or missing. It signals each new base on copied. pause is the time between two backups.
 func (s *Server) keepBases(ctx context.Context, pause time.Duration, due <-chan struct{}, copied chan<- struct{}) {
-	verifyAfter := pause // the datanode may never run for as long as backupChecked
+	// The first verification comes early, because the datanode may be restarted more often than the regular one is due.
+	verifyAfter := pause
 	rest := time.Duration(0)
 	for ticks.Sleep(ctx, rest) {
 		verifyDue := time.After(verifyAfter)
-		verifyAfter = backupChecked
+		verifyAfter = backupVerifyInterval
 		select {
 		case <-ctx.Done():
 			return
@@ -110,7 +113,7 @@ func (s *Server) keepBases(ctx context.Context, pause time.Duration, due <-chan 
 		s.noteBackup(ctx, pause, err)
 		// Bases take at most a tenth of the time: a copy of one minute is followed by nine minutes of rest.
 		rest = max(pause/2, (backupShare-1)*time.Since(start))
-		if path == "" { // there is no new base
+		if path == "" { // no base was copied, so the next attempt must not be too far away
 			rest = min(rest, longestBackOff)
 		} else {
 			s.log.Debug().Str("file", path).Dur("took", time.Since(start)).Msg("copied the metadata")
@@ -122,6 +125,7 @@ func (s *Server) keepBases(ctx context.Context, pause time.Duration, due <-chan 
 // scrubBackup answers "dn.ScrubBackup". It verifies this datanode's backup of om's metadata, and copies a new base if
 // the backup is damaged or missing.
 func (s *Server) scrubBackup(ctx context.Context, req *dnpb.ScrubBackupRequest) (*dnpb.ScrubBackupResponse, error) {
+	// This call needs a token for container 0, which does not exist.
 	use := blocktoken.Use{Block: &commonpb.BlockID{}, Container: true}
 	if err := cmp.Or(s.checkNode(req.GetNode()), s.guard.allow(ctx, req.GetToken(), use)); err != nil {
 		return nil, err
@@ -147,19 +151,20 @@ func (s *Server) verifyBackup() error {
 	if dir == "" || s.cfg.OMBackup == 0 {
 		return nil
 	}
-	known := s.lastBackup.Load()
+	lastSeen := s.lastBackup.Load()
 	chain, err := ombackup.Newest(dir)
 	if err == nil {
 		err = chain.Verify()
 	}
-	if known != nil && filepath.Dir(known.Base.Path) == dir { // the remaining files do not show a deletion
-		_, noBase := os.Stat(known.Base.Path)
-		_, noChanges := os.Stat(known.Last.Path)
-		err = cmp.Or(noBase, noChanges, err)
+	// If the newest files were deleted, the rest still looks like a valid backup. So the files last seen must exist.
+	if lastSeen != nil && filepath.Dir(lastSeen.Base.Path) == dir {
+		_, baseErr := os.Stat(lastSeen.Base.Path)
+		_, changesErr := os.Stat(lastSeen.Last.Path)
+		err = cmp.Or(baseErr, changesErr, err)
 	}
 	switch {
 	case err == nil:
-		s.lastBackup.CompareAndSwap(known, &chain)
+		s.lastBackup.CompareAndSwap(lastSeen, &chain)
 	case errors.Is(err, ombackup.ErrNeedsBase) && !errors.Is(err, ombackup.ErrDamaged):
 		return errNoBackup
 	default:
@@ -200,8 +205,8 @@ func (s *Server) noteBackup(ctx context.Context, pause time.Duration, err error)
 	}
 }
 
-// copyChanges adds to the newest base all changes that om had acknowledged before the call, and reports whether a
-// new base is due. It does nothing if other datanodes keep the backups, for example because no disk has space here.
+// copyChanges adds to the newest base (a full export) all changes that om had acknowledged before the call, one file at
+// a time, and reports whether a new base is due. It does nothing if no disk has space for backups.
 func (s *Server) copyChanges(ctx context.Context) (isBaseDue bool, err error) {
 	dir := s.backupsDir()
 	if dir == "" {
@@ -216,18 +221,20 @@ func (s *Server) copyChanges(ctx context.Context) (isBaseDue bool, err error) {
 		want := &ompb.GetBackup{AtLeast: acknowledged, Have: chain.Last.Index, Term: chain.Last.Term,
 			Cluster: chain.Last.Cluster, Recovery: chain.Last.Recovery}
 		path, h, err := s.fetchBackup(ctx, oms, want, chain.Dir())
-		if path == "" {
+		if path == "" { // the fetch has failed, or there is nothing new
 			return false, err
 		}
 		chain.Last = ombackup.File{Path: path, Header: h}
 		s.lastBackup.Store(new(chain))
 		if h.Index >= acknowledged {
+			// A base is continued for at least backupShare intervals.
 			return chain.NewBaseDue(backupShare * s.cfg.OMBackup), nil
 		}
 	}
 }
 
-// copyBase fetches a complete backup. It returns "" if other datanodes keep the backups.
+// copyBase fetches a full export of om's metadata, and returns its path, or "" if no disk has space for backups.
+// Surplus old backups are removed both before the fetch, which needs space, and after it.
 func (s *Server) copyBase(ctx context.Context) (string, error) {
 	if err := s.copyingBase.LockContext(ctx); err != nil {
 		return "", err
@@ -266,6 +273,7 @@ func (s *Server) backupSources(ctx context.Context) ([]ombackup.Source, uint64) 
 func (s *Server) fetchBackup(ctx context.Context, oms []ombackup.Source, want *ompb.GetBackup,
 	dir string) (string, ombackup.Header, error) {
 	want.Node = s.id.node
+	// om may answer with a file that it has made for another datanode, if that is at most a tenth of the interval old.
 	want.MaxAgeNs = int64(s.cfg.OMBackup / sharedBackup)
 	var failed error
 	for _, om := range oms {

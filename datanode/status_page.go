@@ -27,7 +27,7 @@ func (s *Server) statusPage() http.HandlerFunc {
 func (s *Server) status() map[string]any {
 	containers, _, _ := s.set.Reports(0)
 	slices.SortStableFunc(containers, func(a, b *dnpb.ContainerReport) int {
-		return strings.Compare(b.State.String(), a.State.String()) // unhealthy ones first
+		return strings.Compare(b.State.String(), a.State.String()) // reverse alphabetical: UNHEALTHY comes first
 	})
 	notReady := ""
 	if err := s.Ready(); err != nil {

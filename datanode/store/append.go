@@ -15,7 +15,7 @@ func (c *container) lockAppend(ctx context.Context) error {
 	case c.appendLock <- struct{}{}:
 		return nil
 	case <-c.disk.hung:
-		return c.disk.responds()
+		return c.disk.hangErr()
 	case <-ctx.Done():
 		return ozerr.Wrap(ozerr.Timeout, ctx.Err(), "waiting to write to container %d", c.id)
 	}
@@ -57,11 +57,12 @@ func (c *container) append(recs ...record) ([]int64, int64, error) {
 	offs := make([]int64, len(recs))
 	end := start
 	for i := range recs {
-		recs[i].Durable = uint64(durable)
+		recs[i].Durable = uint64(durable) // lets a recovery tell damage from an interrupted write
 		offs[i] = end
 		end = recs[i].End(end)
 	}
 	err := c.writeAll(recs, offs)
+	// If the log ends inside a bad sector, overwriting that whole sector lets a second attempt succeed.
 	if errors.Is(err, sectors.ErrBad) && c.renewLastSector(start, err) {
 		err = c.writeAll(recs, offs)
 	}
@@ -70,14 +71,14 @@ func (c *container) append(recs ...record) ([]int64, int64, error) {
 	}
 	c.mu.Lock()
 	c.end = end
-	// Large payloads are remembered, so that they can leave the page cache later: see dropCached.
+	// Large payloads are remembered, so that the sync loop can drop them from the page cache later.
 	for i := range recs { // by index: copying records would grow the small stack of each caller
 		if r := &recs[i]; len(r.payload) > maxBatch {
 			c.cached.add(format.Piece{Off: r.PayloadAt(offs[i]), Length: r.PayloadLen})
 		}
 	}
 	c.mu.Unlock()
-	c.sizeStale.Store(true)
+	c.sizeStale.Store(true) // Maintain will measure the file again
 	return offs, end, nil
 }
 
@@ -99,6 +100,7 @@ func (c *container) writeAll(recs []record, offs []int64) error {
 			buf = append(buf, r.payload...)
 			continue
 		}
+		// This payload is too large to copy. The buffer is written first, and then the payload from its own memory.
 		if _, err := c.file.WriteAt(buf, at); err != nil {
 			return err
 		}
@@ -133,11 +135,11 @@ func (c *container) logEnd() int64 {
 	return c.end
 }
 
-// appendMark appends a record with the durable length of the log, unless the log contains such a
-// record already. It separates damage, which is below the mark, from a write that a crash
-// interrupted. The caller holds appendLock.
+// appendMark appends a mark, which is a record that only states how much of the log is durable. After a crash, an
+// invalid record below that length is damage, and one above it is an interrupted write. The caller holds appendLock.
 func (c *container) appendMark() error {
 	c.mu.RLock()
+	// A mark is due if everything is synced, and records have been added since the last mark.
 	due := c.durable == c.end && c.marked < c.durable
 	c.mu.RUnlock()
 	if !due {

@@ -28,12 +28,14 @@ func WithZerosForBadSectors(f vfs.File) vfs.File { return zeroingFile{f, sectors
 // Invariant: every byte of the log reads the same before and after. The caller holds appendLock.
 func (c *container) renewLastSector(end int64, cause error) bool {
 	c.mu.RLock()
-	mayRenew := c.durable == end && !c.state.isNewLog() // a write that waits for its sync must fail
+	// Unsynced bytes may lie in the bad sector, so their writers must fail. An unfinished new log is given up instead.
+	mayRenew := c.durable == end && !c.state.isNewLog()
 	c.mu.RUnlock()
 	if !mayRenew {
 		return false
 	}
 	c.markDamaged(cause)
+	// A bad sector reads as zeros. What was read is written back as a whole sector, and the surplus is cut off again.
 	start := end - end%sectors.Size
 	sector := make([]byte, sectors.Size)
 	if _, err := c.file.ReadAt(sector[:end-start], start); err != nil && err != io.EOF {

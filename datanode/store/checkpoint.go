@@ -22,27 +22,28 @@ func (c *container) checkpoint(ctx context.Context, state dnpb.ContainerState) e
 	}
 	c.mu.RLock()
 	cp := checkpoint{FileHeader: format.FileHeader{Container: c.id, Salt: c.salt}, covered: c.durable, state: state}
-	old := c.index.stored
-	rows := c.index.length()
+	old := c.index.stored // the previous checkpoint, or nil
+	rowCount := c.index.length()
 	c.mu.RUnlock()
-	file := make([]byte, indexHeader, indexHeader+rowSize*rows)
+	content := make([]byte, indexHeader, indexHeader+rowSize*rowCount)
 	for r, err := range c.allRows(0) {
 		if err != nil {
 			return err
 		}
-		file = appendRows(file, r)
+		content = appendRows(content, r)
 	}
 	if old != nil {
-		if old.hasFailed.Load() && !c.healthy() { // rows may be missing, and a new file would hide that
+		// If both the previous checkpoint and the log are damaged, rows may be missing. A new file would hide that.
+		if old.hasFailed.Load() && !c.healthy() {
 			return ozerr.New(ozerr.DiskFailed, "container %d has become unhealthy", c.id)
 		}
-		old.fileMu.Lock()
+		old.fileMu.Lock() // a lookup that finds the file changed waits here, until superseded is set
 		defer old.fileMu.Unlock()
 	}
-	if err := vfs.WriteFile(c.disk.FS, fileName(c.disk, c.name, ".idx"), cp.seal(file)); err != nil {
+	if err := vfs.WriteFile(c.disk.FS, fileName(c.disk, c.name, ".idx"), cp.seal(content)); err != nil {
 		return ozerr.Wrap(ozerr.DiskFailed, err, "checkpoint of container %d", c.id)
 	}
-	c.useCheckpoint(cp, file)
+	c.useCheckpoint(cp, content)
 	c.indexHasBadSector.Store(false)
 	if old != nil {
 		old.superseded = true // lookups that still use the old pages begin again
@@ -62,7 +63,8 @@ func (c *container) useCheckpoint(cp checkpoint, file []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.checkpointed = cp.covered
-	if len(stored.pages) == 1 { // the reads of a few large blocks need no further seek
+	// An index of one page, as for a few large blocks, is cached at once. That saves their reads a seek.
+	if len(stored.pages) == 1 {
 		c.pages.Add(pageKey{stored, 0}, parseRows(nil, file[indexHeader:]))
 	}
 	// Rows of blocks in quarantine stay, because the index needs them for its totals and never reads the disk.
@@ -96,13 +98,13 @@ func (c *container) saveChangedRows(ctx context.Context, now time.Time) error {
 	isWanted := hasFailed || wastesMemory
 	isDue := isWanted && c.canCheckpoint()
 	c.mu.RUnlock()
-	if !isDue || c.disk.usable() != nil {
+	if !isDue || c.disk.isolationErr() != nil {
 		return nil
 	}
 	if now.Sub(c.checkpointFailed) < retryAfter {
 		return nil
 	}
-	// Checkpoints begin only in the first quarter of a round of Maintain.
+	// ctx ends with this round of Maintain. No checkpoint begins after the first quarter of the round.
 	if end, ok := ctx.Deadline(); ok && time.Until(end) < maintainTimeout*3/4 {
 		return nil // the rest of this round belongs to the open containers
 	}
@@ -113,6 +115,7 @@ func (c *container) saveChangedRows(ctx context.Context, now time.Time) error {
 	return err
 }
 
+// readCheckpoint reads and verifies the checkpoint file, passes each page of rows to visit, and returns the header.
 func (c *container) readCheckpoint(visit pageVisitor) (checkpoint, error) {
 	f, err := c.disk.FS.Open(fileName(c.disk, c.name, ".idx"))
 	if err != nil {
@@ -141,10 +144,11 @@ func (c *container) noteBadSector(f vfs.File, err error) error {
 
 // loadCheckpoint returns the checkpoint and its index, if the checkpoint belongs to this log.
 func (c *container) loadCheckpoint() (checkpoint, index, error) {
-	x := index{pieces: c.name.Shard != 0, stored: &storedIndex{}}
+	x := index{isShard: c.name.Shard != 0, stored: &storedIndex{}}
 	var rows []row
 	cp, err := c.readCheckpoint(func(page []byte) {
 		rows = parseRows(rows[:0], page)
+		// The rows stay on the disk. Memory keeps only the totals, and the first id and the checksum of each page.
 		x.countAll(rows)
 		x.stored.add(page)
 	})
@@ -171,7 +175,7 @@ func (c *container) repairCheckpoint(ctx context.Context) (repaired bool, err er
 	if !mayWrite {
 		return false, nil
 	}
-	c.evictCheckpoint()
+	c.evictCheckpoint() // the page cache would hide damage on the disk
 	_, _, err = c.loadCheckpoint()
 	isDamaged := errors.Is(err, format.ErrInvalid)
 	isMissing := state.isClosed() && notExist(err)

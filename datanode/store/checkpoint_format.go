@@ -38,6 +38,7 @@ func (c *checkpoint) seal(file []byte) []byte {
 	return checkpointPreamble.Put(file)
 }
 
+// appendRows appends the rows to b, encoded as in a checkpoint file.
 func appendRows(b []byte, rows ...row) []byte {
 	le := binary.LittleEndian
 	for _, r := range rows {
@@ -62,7 +63,8 @@ func parseRows(rows []row, b []byte) []row {
 // pageVisitor gets a page of a checkpoint, which is valid during the call, and is not verified yet.
 type pageVisitor func(page []byte)
 
-// scanCheckpoint reads and verifies a file of size bytes, with little memory.
+// scanCheckpoint verifies a checkpoint file of size bytes with little memory, and returns its header. visit gets each
+// page of rows before the checksum is known, so the caller must discard the rows after an error.
 func scanCheckpoint(f io.ReaderAt, size int64, visit pageVisitor) (checkpoint, error) {
 	const pagesAtOnce = 32
 	if size < indexHeader || (size-indexHeader)%rowSize != 0 {
@@ -79,7 +81,7 @@ func scanCheckpoint(f io.ReaderAt, size int64, visit pageVisitor) (checkpoint, e
 		state:      dnpb.ContainerState(le.Uint32(header[40:])),
 	}
 	sum := crc32c.Sum(header[16:]) // the checksum covers everything after the preamble
-	last := uint64(0)
+	previousID := uint64(0)
 	isSorted := true
 	buf := make([]byte, min(size, pagesAtOnce*pageBytes))
 	for off := int64(indexHeader); off < size; off += int64(len(buf)) {
@@ -90,8 +92,8 @@ func scanCheckpoint(f io.ReaderAt, size int64, visit pageVisitor) (checkpoint, e
 		sum = crc32c.Combine(sum, crc32c.Sum(buf), int64(len(buf)))
 		for r := range slices.Chunk(buf, rowSize) {
 			local := le.Uint64(r)
-			isSorted = isSorted && last <= local
-			last = local
+			isSorted = isSorted && previousID <= local
+			previousID = local
 		}
 		for page := range slices.Chunk(buf, pageBytes) {
 			visit(page)

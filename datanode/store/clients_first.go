@@ -35,12 +35,12 @@ func (d *disk) hasClients() bool {
 	return last != nil && time.Since(*last) <= clientsWithin
 }
 
-// giveWay is called before each step of a rebuild, a conversion, a compaction or a scrub. If the disk has clients,
-// it waits for the turn of background work, which is less than a second away.
+// yieldToClients is called before each step of a rebuild, a conversion, a compaction or a scrub. If the disk has
+// clients, it waits for the turn of background work, which is less than a second away.
 //
 // The turn begins with each second of the clock. So any number of tasks share one budget, and a rebuild that needs
 // several disks finds their turns at the same time. If the clocks of their machines differ, it is only slower.
-func (d *disk) giveWay(ctx context.Context) error {
+func (d *disk) yieldToClients(ctx context.Context) error {
 	intoSecond := time.Duration(time.Now().Nanosecond())
 	if !d.hasClients() || intoSecond < backgroundTurn {
 		return nil
@@ -51,9 +51,10 @@ func (d *disk) giveWay(ctx context.Context) error {
 	return ozerr.Ended(ctx, "waiting for client requests to finish")
 }
 
-// prefetchRun brings a whole run into the page cache when a background read asks for its beginning, and the disk has
-// clients. Otherwise they would move the head away after each chunk, and seeks would take most of the turn. Errors are
-// left to the read.
+// prefetchRun brings a whole run (runBytes of a block) into the page cache when a background read asks for the
+// beginning of the run, and the disk has clients. Otherwise the clients would move the disk's head away after each
+// chunk, and the background work would spend its time on seeks. Errors are ignored, because the read itself reports
+// them.
 func (c *container) prefetchRun(ctx context.Context, req *dnpb.ReadRequest) {
 	from := req.GetOffset()
 	beginsRun := from%runBytes == 0 && req.GetLength() > 0
@@ -72,7 +73,7 @@ func (c *container) prefetchRun(ctx context.Context, req *dnpb.ReadRequest) {
 		return
 	}
 	defer grant.Release()
-	if c.disk.giveWay(ctx) != nil {
+	if c.disk.yieldToClients(ctx) != nil {
 		return
 	}
 	_ = c.disk.do(ctx, func() error {

@@ -18,6 +18,7 @@ var ErrClosing = errors.New("the container waits for unfinished blocks")
 // the container when they are done.
 func (s *Set) CloseContainer(ctx context.Context, container uint64) error {
 	if len(s.logsOf(container, withoutNewLogs)) == 0 {
+		// A tombstone keeps a late write from creating the container.
 		if err := s.forbid(ctx, LogID{Container: container}); err != nil {
 			return err
 		}
@@ -46,7 +47,8 @@ func (s *Set) CloseLog(ctx context.Context, id LogID) error {
 	})
 }
 
-// forbid prevents the creation of a replica that is not here, and with it that of all shards.
+// forbid writes a tombstone for a replica that is not here, so that no late write can create the replica or any shard
+// of its container. It does nothing if the replica or its tombstone exists.
 func (s *Set) forbid(ctx context.Context, id LogID) error {
 	release, err := s.lockID(ctx, id.Container)
 	if err != nil {
@@ -54,14 +56,14 @@ func (s *Set) forbid(ctx context.Context, id LogID) error {
 	}
 	s.mu.RLock()
 	exists := s.byID[id] != nil || s.building[id] != nil
-	known := exists || s.gone[id]
+	needsNoTombstone := exists || s.gone[id]
 	closed := s.closed
 	s.mu.RUnlock()
 	if closed {
 		release()
 		return errStopping
 	}
-	if known {
+	if needsNoTombstone {
 		release()
 		return nil
 	}
@@ -91,9 +93,9 @@ func (c *container) close(ctx context.Context) error {
 	}
 	defer c.unlockAppend()
 	if c.transition(eventBeginClose) {
-		c.stateChanged()
+		c.reportSoon()
 	}
-	if !c.currentState().isClosing() {
+	if !c.currentState().isClosing() { // it is closed already, or unhealthy
 		return nil
 	}
 	if unfinished := c.dropIdle(c.opt.Now()); unfinished > 0 {
@@ -114,7 +116,7 @@ func (c *container) finishClose(ctx context.Context) error {
 	c.pending = map[uint64]*pending{}
 	c.cached = cachedWrites{}
 	c.mu.Unlock()
-	c.stateChanged()
+	c.reportSoon()
 	return nil
 }
 
@@ -135,8 +137,10 @@ func (c *container) stop(ctx context.Context) error {
 		dirty = true // the state is stored in the checkpoint only
 	}
 	mayCheckpoint := state.isWritable() && !state.isUnhealthy()
-	isFileGone := c.disk.usable() == nil && c.lostName()
-	if isFileGone && c.disk.checkMark() == nil { // an unmounted disk still has its logs
+	// A file that was deleted while it was open is lost for good when it is closed, so the stop reports an error.
+	isFileGone := c.disk.isolationErr() == nil && c.isFileGone()
+	// If the data directory is gone as a whole, the logs are safe on their unmounted disk.
+	if isFileGone && c.disk.checkMounted() == nil {
 		err = ozerr.New(ozerr.DiskFailed,
 			"blocks of %v may be lost: the disk was unmounted, or another program has deleted or replaced %s",
 			c.name, fileName(c.disk, c.name, ".log"))
@@ -163,6 +167,7 @@ func (c *container) stopWrites(cause error) {
 	defer c.mu.Unlock()
 	c.state.apply(eventStop)
 	c.stopCause = cause
+	// Free the memory of the cached index pages, and of the chunks that were waiting to be appended.
 	c.pages.forget(c.index.stored)
 	for _, p := range c.pending {
 		c.freeRun(p, len(p.run))

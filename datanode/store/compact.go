@@ -50,8 +50,9 @@ func isBackfillFull(capacity, remaining uint64) bool {
 	return diskspace.Datanode{Capacity: capacity, Used: capacity, Remaining: remaining}.Available(diskspace.Repair) < 0
 }
 
-// worthCompacting reports whether the container is closed, healthy, and holds enough dead bytes. It also returns the
-// fraction of the log that is dead.
+// worthCompacting reports whether the container is closed and healthy, and a compaction would free enough dead bytes,
+// shorten a file that is mostly holes, or drop many rows of deleted blocks. ratio is the fraction of the log that is
+// dead.
 func (c *container) worthCompacting(rule Compaction) (ratio float64, worth bool) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -64,8 +65,10 @@ func (c *container) worthCompacting(rule Compaction) (ratio float64, worth bool)
 	if hasDeadBytes {
 		return ratio, true
 	}
-	shrinksFile := c.isMostlyHoles(rule) && !rule.needsSpace      // holes take no space, so this frees none
-	shrinksIndex := c.fenced.Load() && c.hasManyDeletedRows(rule) // only after the fence may the rows be dropped
+	// Holes take no space, so removing them has to wait while the disk is short of space.
+	shrinksFile := c.isMostlyHoles(rule) && !rule.needsSpace
+	// Until om has fenced the container, the rows of deleted blocks must stay, or a repair could bring the blocks back.
+	shrinksIndex := c.fenced.Load() && c.hasManyDeletedRows(rule)
 	return ratio, shrinksFile || shrinksIndex
 }
 
@@ -85,8 +88,9 @@ func (c *container) hasManyDeletedRows(rule Compaction) bool {
 	return float64(bytes) >= rule.Ratio*float64(c.liveSize())
 }
 
-// noteFences asks om which containers of a disk are fenced, because their compaction may drop the rows of deleted
-// blocks. It asks only about those that are, or would then be, worth a compaction.
+// noteFences asks om which containers of a disk are fenced, which means that no object can claim a further block in
+// them. Only their compaction may drop the rows of deleted blocks. It asks about containers that are due for a
+// compaction, and about those that a fence would make due.
 func (s *Set) noteFences(ctx context.Context, dir string, rule Compaction) {
 	ctx, cancel := context.WithTimeout(ctx, fenceTimeout)
 	defer cancel()
@@ -112,6 +116,7 @@ func (s *Set) noteFences(ctx context.Context, dir string, rule Compaction) {
 func (c *container) liveSize() int64 {
 	bytes := int64(c.index.bytes)
 	blocks := int64(c.index.blocks) + int64(len(c.index.quarantined))
+	// The totals of the index omit blocks in quarantine and unfinished blocks, whose bytes are not dead either.
 	for local := range c.index.quarantined {
 		r, _ := c.index.get(local)
 		bytes += int64(r.length)
@@ -121,7 +126,8 @@ func (c *container) liveSize() int64 {
 	}
 	const perRecord = format.RecordHeaderSize + 16 // with a checksum and the alignment
 	deleted := int64(c.index.deleted)              // each has 8 bytes in a delete record
-	records := blocks + bytes/format.Unit          // counts one for each block, and one for each unit
+	// At worst, each unit of a block has come in a record of its own, and one more record has committed the block.
+	records := blocks + bytes/format.Unit
 	return format.NewLogSize + bytes + perRecord*records + 8*deleted
 }
 
@@ -145,11 +151,13 @@ func (s *Set) CompactIfShort(ctx context.Context, dir string, rule Compaction,
 }
 
 // dueForCompaction returns the containers to compact. The emptiest come first, because they free space for the others.
+// With onlyIfShort, there are none unless the disk is short of space.
 func (s *Set) dueForCompaction(dir string, rule Compaction, onlyIfShort bool) (due []*container) {
-	i := slices.IndexFunc(s.disks, func(d *disk) bool { return d.Dir == dir && d.usable() == nil })
+	i := slices.IndexFunc(s.disks, func(d *disk) bool { return d.Dir == dir && d.isolationErr() == nil })
 	if i < 0 {
 		return nil
 	}
+	// The fuller the disk, the fewer dead bytes make a compaction worthwhile. forDisk lowers the rule accordingly.
 	capacity, free := s.disks[i].lastSpace()
 	if onlyIfShort && !isBackfillFull(capacity, free) {
 		return nil
@@ -157,7 +165,8 @@ func (s *Set) dueForCompaction(dir string, rule Compaction, onlyIfShort bool) (d
 	rule = rule.forDisk(capacity, free)
 	ratios := map[*container]float64{}
 	for _, c := range s.containers() {
-		waitsForInterval := onlyIfShort && c.compactionFailed.Load() // or it would fail again every second
+		// Calls with onlyIfShort come every second, which is too often to repeat a compaction that has failed.
+		waitsForInterval := onlyIfShort && c.compactionFailed.Load()
 		if c.disk != s.disks[i] || waitsForInterval {
 			continue
 		}
@@ -175,7 +184,7 @@ func (s *Set) compactAll(ctx context.Context, due []*container,
 	throttle func(context.Context, int) error) (freed int64, err error) {
 	var errs []error
 	for _, c := range due {
-		if current, _ := s.findOrBuilding(c.name); current != c || c.disk.usable() != nil {
+		if current, _ := s.findOrBuilding(c.name); current != c || c.disk.isolationErr() != nil {
 			continue // it was removed or replaced during the compaction of the others
 		}
 		start := time.Now()
@@ -188,7 +197,7 @@ func (s *Set) compactAll(ctx context.Context, due []*container,
 			break
 		}
 		if err != nil {
-			c.compactionFailed.Store(true)
+			c.compactionFailed.Store(true) // CompactIfShort, which runs every second, skips it from now on
 			errs = append(errs, err)
 			continue
 		}
@@ -202,10 +211,10 @@ func (s *Set) compactAll(ctx context.Context, due []*container,
 // compact replaces c with a new log on the same disk that has only the live blocks.
 func (s *Set) compact(ctx context.Context, c *container,
 	throttle func(context.Context, int) error) (freed int64, err error) {
-	if err := c.startRepair(); err != nil {
+	if err := c.tryLockRebuild(); err != nil {
 		return 0, nil // it is being repaired
 	}
-	defer c.endRepair()
+	defer c.unlockRebuild()
 	if err := c.verifyObstacle(ctx); err != nil {
 		return 0, err
 	}
@@ -219,9 +228,9 @@ func (s *Set) compact(ctx context.Context, c *container,
 	if err != nil {
 		return 0, err
 	}
-	to.mayBorrow = math.MaxInt64 // the whole copy may lie in the reserve, because the old log is freed afterwards
-	to.fenced.Store(c.fenced.Load())
-	defer c.disk.borrowed.Store(0)
+	to.borrowLimit = math.MaxInt64   // the whole copy may lie in the reserve, because the old log is freed afterwards
+	to.fenced.Store(c.fenced.Load()) // a fenced log may omit the rows of deleted blocks
+	defer c.disk.borrowed.Store(0)   // the loan from the reserve ends with this compaction
 	err = s.copyLive(ctx, to, c, throttle)
 	if err == nil {
 		err = to.setQuarantine(ctx, c.quarantine())
@@ -256,8 +265,8 @@ func (c *container) checkSpaceForRewrite() error {
 	return nil
 }
 
-// verifyObstacle returns an error while the block that has ended the last compaction is still bad. Otherwise a lost
-// block would have the blocks before it copied in vain at every interval.
+// verifyObstacle returns an error if the last compaction has failed at a bad block (c.obstacle), and that block is
+// still bad. Without this check, each further attempt would copy all earlier blocks in vain.
 func (c *container) verifyObstacle(ctx context.Context) error {
 	if c.obstacle == nil {
 		return nil
@@ -288,12 +297,14 @@ func (s *Set) copyLive(ctx context.Context, to, c *container, throttle func(cont
 			continue // deleted in the meantime
 		}
 		if errors.Is(err, ozerr.ChecksumMismatch) {
-			c.obstacle = new(r)
+			c.obstacle = new(r) // the next compaction verifies this block before it copies anything
 			c.opt.reportBadBlock(c.id, r.local, err)
 		}
 		return err
 	}
-	if !c.healthy() { // rows may have been missing, and only a repair compares them with om's list
+	// If the log was found damaged meanwhile, its index may have lacked blocks. A healthy new log would hide that loss,
+	// which only a repair can find, by a comparison with om's list.
+	if !c.healthy() {
 		return ozerr.New(ozerr.DiskFailed, "container %d has become unhealthy", c.id)
 	}
 	return to.syncTo(ctx, to.logEnd())

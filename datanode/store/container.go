@@ -43,7 +43,7 @@ type container struct {
 	// of the state: it can happen in any state, and a log stays healthy without its checkpoint.
 	indexHasBadSector atomic.Bool
 
-	mayBorrow        int64       // the size up to which a new log may lie in the reserve, in bytes
+	borrowLimit      int64       // the size up to which a new log may lie in the reserve, in bytes
 	fenced           atomic.Bool // see Options.IsFenced
 	checkpointFailed time.Time   // see saveChangedRows; guarded by appendLock
 	compactionFailed atomic.Bool // a compaction of this log has failed
@@ -64,7 +64,7 @@ type container struct {
 	durable      int64         // bytes that are synced
 	marked       int64         // bytes that the log itself says are durable
 	checkpointed int64         // bytes that the checkpoint file covers
-	flushed      int64         // bytes for which writeback has started
+	writebackEnd int64         // bytes for which writeback has started
 	cached       cachedWrites  // large writes
 	allocated    int64         // bytes on the disk, when last measured
 	measuredEnd  int64         // end at that time
@@ -97,6 +97,8 @@ type commit struct {
 	repair bool // replaces a committed block
 }
 
+// newContainer returns the container for the open log f, in the state of a log without blocks: all offsets are at the
+// end of the header. Clients cannot find the container yet.
 func (s *Set) newContainer(h format.FileHeader, d *disk, f vfs.File) *container {
 	c := &container{
 		id: h.Container, name: logOf(h), disk: d, file: f, opt: &s.opt, clock: s.clock, pages: s.pages,
@@ -108,11 +110,12 @@ func (s *Set) newContainer(h format.FileHeader, d *disk, f vfs.File) *container 
 		durable:      format.NewLogSize,
 		marked:       format.NewLogSize,
 		checkpointed: format.NewLogSize,
-		flushed:      format.NewLogSize,
+		writebackEnd: format.NewLogSize,
 		syncDone:     make(chan struct{}),
 	}
 	c.setHeader(h)
-	c.index.pieces = h.Shard != 0
+	c.index.isShard = h.Shard != 0
+	// logsOf finds the logs of a container by trying every shard number in this set.
 	s.shards.Store(c.name.Shard, nil)
 	_, _ = rand.Read(c.cacheKey[:]) // never fails
 	return c

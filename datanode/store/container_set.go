@@ -124,7 +124,8 @@ func Open(disks []Disk, opt Options) (*Set, error) {
 		locked: map[uint64]chan struct{}{}, byID: map[LogID]*container{}, gone: map[LogID]bool{},
 		building: map[LogID]*container{}, spares: map[LogID][]*disk{},
 	}
-	s.clock.Store(1) // 0 asks Reports for everything
+	// The clock counts changes. It begins at 1, because Reports takes 0 as a request for all containers.
+	s.clock.Store(1)
 	for _, d := range disks {
 		s.disks = append(s.disks, newDisk(d, opt, len(disks), s.checkSoon,
 			func(err error) { s.diskFailed(d.Dir, err) }))
@@ -132,10 +133,10 @@ func Open(disks []Disk, opt Options) (*Set, error) {
 	// A disk may hang while it is read, and the caller can watch for that only once it has the Set.
 	stopWatching := ticks.Start(max(opt.Check.Timeout/4, time.Millisecond), s.IsolateHanging)
 	defer stopWatching()
-	healthy := 0
-	var last error
+	opened := 0
+	var lastErr error
 	for _, d := range s.disks {
-		err := d.usable()
+		err := d.isolationErr()
 		if err == nil {
 			err = d.do(context.Background(), func() error { return s.openDisk(d) })
 		}
@@ -143,16 +144,16 @@ func Open(disks []Disk, opt Options) (*Set, error) {
 			return nil, errors.Join(err, s.Close(context.Background()))
 		} else if err != nil {
 			d.isolate(err, diskResponds)
-			last = err
+			lastErr = err
 			continue
 		}
-		healthy++
-		if d.ReadOnly {
+		opened++
+		if d.ReadOnly { // an isolated disk gets no writes, but still serves reads
 			d.isolate(syscall.EROFS, diskResponds)
 		}
 	}
-	if healthy == 0 {
-		return nil, errors.Join(ozerr.Wrap(ozerr.DiskFailed, last, "no usable disk"), s.Close(context.Background()))
+	if opened == 0 {
+		return nil, errors.Join(ozerr.Wrap(ozerr.DiskFailed, lastErr, "no usable disk"), s.Close(context.Background()))
 	}
 	s.restoreSpares()
 	s.closeReturned()
@@ -178,7 +179,7 @@ func (s *Set) Close(ctx context.Context) error {
 	s.closed = true
 	s.mu.Unlock()
 	return s.eachDisk(func(d *disk) error {
-		if err := d.responds(); err != nil {
+		if err := d.hangErr(); err != nil {
 			return err
 		}
 		err := d.do(ctx, func() error { return stopAll(ctx, d, all) })
@@ -239,6 +240,7 @@ func (s *Set) find(id LogID) (*container, error) { return s.search(id, withoutNe
 // findOrBuilding is like find, but includes replicas that are being created.
 func (s *Set) findOrBuilding(id LogID) (*container, error) { return s.search(id, withNewLogs) }
 
+// search returns the container of a log. With building, it also finds a log that a repair is still creating.
 func (s *Set) search(id LogID, building bool) (*container, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -259,7 +261,7 @@ func (s *Set) search(id LogID, building bool) (*container, error) {
 func (s *Set) findResponding(id LogID) (*container, error) {
 	c, err := s.find(id)
 	if err == nil {
-		err = c.disk.responds()
+		err = c.disk.hangErr()
 	}
 	return c, err
 }

@@ -47,8 +47,9 @@ const (
 // that is deleted here stays deleted, which is not an error.
 func (c *container) importBlock(ctx context.Context, b Block, hasCRC bool, read reader) error {
 	p := &pending{local: b.Local}
-	var last, gone bool
-	step := func() error {
+	var last bool // the last chunk has been read
+	var gone bool // the block is deleted here, so the copy ends without an error
+	copyNextChunk := func() error {
 		n := int(min(copyStep, b.Length-p.length))
 		data, sums, err := read(p.length, n)
 		if err != nil {
@@ -63,7 +64,7 @@ func (c *container) importBlock(ctx context.Context, b Block, hasCRC bool, read 
 			b.CRC = crc32c.Combine(b.CRC, in.crc, int64(n))
 			in.blockCRC = b.CRC
 		}
-		if err = c.disk.giveWay(ctx); err == nil {
+		if err = c.disk.yieldToClients(ctx); err == nil {
 			gone, err = c.importChunk(ctx, &p, in)
 		}
 		return err
@@ -76,7 +77,8 @@ func (c *container) importBlock(ctx context.Context, b Block, hasCRC bool, read 
 			endTurn()
 			endTurn = c.disk.takeTurn(ctx)
 		}
-		if err := c.disk.importStep(ctx, step); err != nil || gone {
+		// importStep limits how many chunks are copied to this disk at a time.
+		if err := c.disk.importStep(ctx, copyNextChunk); err != nil || gone {
 			c.discardPending(p)
 			return err
 		}
@@ -110,7 +112,7 @@ func (c *container) importChunk(ctx context.Context, p **pending, in *incoming) 
 		return false, err
 	}
 	defer c.unlockAppend()
-	if err := c.pin(in.local); err != nil {
+	if err := c.pinRows(in.local); err != nil {
 		return false, err
 	}
 	c.mu.RLock()
@@ -118,7 +120,9 @@ func (c *container) importChunk(ctx context.Context, p **pending, in *incoming) 
 	state := c.state
 	writeErr := c.writeErr
 	c.mu.RUnlock()
-	replacesDamage := known || state.isUnhealthy() // an unhealthy log may have lost the row too
+	// A write that replaces damaged bytes of the same log may use more of the disk's reserve. That is the case if the
+	// log has the block already, or is unhealthy and may have lost the block's row too.
+	replacesDamage := known || state.isUnhealthy()
 	in.heals = replacesDamage && !state.isNewLog()
 	if known && old.deleted() {
 		return true, nil
@@ -132,6 +136,7 @@ func (c *container) importChunk(ctx context.Context, p **pending, in *incoming) 
 	}
 	*p = next
 	if next.commit != nil {
+		// This was the last chunk. After the next sync, the block takes the place of any old one in the index.
 		next.commit.repair = true
 		c.mu.Lock()
 		c.committing = append(c.committing, next.commit)
@@ -148,7 +153,7 @@ func (c *container) verify(ctx context.Context, r row, buf []byte, take func(off
 		return c.readError(err)
 	}
 	for off := uint64(0); off < m.Length; off += copyStep {
-		if err := cmp.Or(ctx.Err(), c.disk.giveWay(ctx)); err != nil {
+		if err := cmp.Or(ctx.Err(), c.disk.yieldToClients(ctx)); err != nil {
 			return ozerr.Wrap(ozerr.Canceled, err, "reading container %d", c.id)
 		}
 		data := buf[:min(copyStep, m.Length-off)]
@@ -186,6 +191,8 @@ func (c *container) readRemains(m format.Manifest, off uint64, data []byte) erro
 	clear(data)
 	for unit := range slices.Chunk(data, format.Unit) {
 		err := readPieces(c.file, m.Pieces, off, unit)
+		// A truncated file is tolerated from the second unit on. Without its first unit, the whole block counts as
+		// lost.
 		lacksOnlyEnd := off > 0 && errors.Is(err, io.ErrUnexpectedEOF)
 		if err != nil && !lacksOnlyEnd {
 			return c.readError(err)
@@ -213,7 +220,7 @@ func (c *container) copyBlock(ctx context.Context, from *container, r row, read 
 	buf := make([]byte, min(copyStep, m.Length))
 	b := Block{r.local, uint64(r.length), r.crc}
 	return c.importBlock(ctx, b, crcKnown, func(off uint64, n int) ([]byte, []uint32, error) {
-		if err := cmp.Or(throttle(ctx, n), from.disk.giveWay(ctx)); err != nil {
+		if err := cmp.Or(throttle(ctx, n), from.disk.yieldToClients(ctx)); err != nil {
 			return nil, nil, err
 		}
 		units := (n + format.Unit - 1) / format.Unit

@@ -13,6 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
+// openDisk opens all logs of a disk, eight at a time.
 func (s *Set) openDisk(d *disk) error {
 	all, err := scanDisk(d)
 	if err != nil {
@@ -32,7 +33,7 @@ func (s *Set) openOne(id LogID, d *disk, has foundFiles) error {
 		s.addSpare(id, d)
 	}
 	switch {
-	case has.gone:
+	case has.gone: // a tombstone
 		s.mu.Lock()
 		s.gone[id] = true
 		s.mu.Unlock()
@@ -41,7 +42,7 @@ func (s *Set) openOne(id LogID, d *disk, has foundFiles) error {
 			return erase(d, id)
 		}
 		return nil
-	case !has.log && has.spare:
+	case !has.log && has.spare: // the log in use is on another disk, or restoreSpares will use this one
 		return nil
 	case !has.log:
 		s.opt.Log.Warn().Stringer("log", id).Str("dir", d.Dir).Msg("files of a container without its log")
@@ -125,8 +126,8 @@ func (s *Set) openContainer(id LogID, d *disk, has foundFiles) (*container, erro
 	} else if err != nil {
 		_ = c.fail(err)
 	}
-	c.saveReplayedRows()
-	c.markChanged()
+	c.saveReplayedRows() // moves a large index from memory into a checkpoint
+	c.markForReport()
 	c.measureSize()
 	return c, nil
 }
@@ -146,6 +147,8 @@ func (c *container) saveReplayedRows() {
 // load restores the container from its files: the index from the checkpoint, if that is usable, and the later changes
 // from the log.
 func (c *container) load(has foundFiles) error {
+	// headerLost without an error means that the header was recovered. ErrHeaderLost means that it is beyond recovery.
+	// After other errors the log may be intact, so leaveUnread makes lookups fail rather than report blocks as absent.
 	headerLost, err := c.loadHeader()
 	if errors.Is(err, format.ErrHeaderLost) {
 		return err
@@ -154,7 +157,7 @@ func (c *container) load(has foundFiles) error {
 	}
 	from := int64(format.FileHeaderSize)
 	c.checkpointed = from
-	var unreadIndex error // why a checkpoint could not be read that may be intact
+	var checkpointErr error // why a checkpoint could not be read that may be intact
 	if has.idx {
 		if cp, saved, err := c.loadCheckpoint(); err == nil {
 			c.index = saved
@@ -166,14 +169,15 @@ func (c *container) load(has foundFiles) error {
 		} else {
 			c.opt.Log.Warn().Err(err).Uint64("container", c.id).Msg("checkpoint is unusable, reading the whole log")
 			if !isDamage(err) {
-				unreadIndex = err
+				checkpointErr = err
 			}
 		}
 	}
 	res, err := c.replay(from)
 	hasLostRecords := len(res.Corrupt) > 0 || res.End < res.Size
-	if err == nil && hasLostRecords { // the checkpoint may know what the log has lost
-		err = unreadIndex
+	// An unreadable checkpoint matters only if the log has lost records, which that checkpoint may still know.
+	if err == nil && hasLostRecords {
+		err = checkpointErr
 	}
 	if err != nil {
 		return c.leaveUnread(err)
@@ -193,18 +197,22 @@ func (c *container) continueAfter(res format.Result, from int64, headerLost bool
 		res.Corrupt = []format.Gap{{Off: res.End, End: res.Size}}
 		res.End = res.UncutEnd
 	}
-	if has.quar {
+	if has.quar { // there is a file with blocks in quarantine
 		if err := c.loadQuarantine(); err != nil {
 			return c.leaveUnread(err)
 		}
 	}
 	c.end = res.End
-	c.flushed = res.End
+	c.writebackEnd = res.End
+	// Up to res.Checked, the checkpoint or the records themselves show that the log was durable.
 	c.marked = min(res.Checked, res.End)
 	if len(res.Corrupt) > 0 {
 		c.durable = res.End
 		c.markDamaged(fmt.Errorf("%w: damage at %v of %d bytes", format.ErrInvalid, res.Corrupt, res.Size))
-		if res.Size < from { // an append hides the lost end from the next start, so the note must be there
+		// The file is shorter than its checkpoint says. An append would hide that from the next start, unless
+		// markDamaged has managed to write the .bad file. loadReason reads that file back, and forbids all writes if it
+		// cannot.
+		if res.Size < from {
 			c.loadReason()
 		}
 		return nil
@@ -212,7 +220,7 @@ func (c *container) continueAfter(res format.Result, from int64, headerLost bool
 	if err := c.truncateTail(res); err != nil {
 		return err
 	}
-	if has.bad {
+	if has.bad { // an earlier run has found the log unhealthy
 		c.loadReason()
 	}
 	return nil
@@ -227,7 +235,7 @@ func isDamage(err error) bool {
 // leaveUnread makes every lookup fail with the returned error, because the log may be intact despite the cause.
 // openContainer passes that error to fail, so that writers get it too.
 func (c *container) leaveUnread(cause error) error {
-	c.index = index{pieces: c.index.pieces} // the checkpoint alone may have blocks that were deleted later
+	c.index = index{isShard: c.index.isShard} // the checkpoint alone may have blocks that were deleted later
 	c.transition(eventLeaveUnread)
 	c.unreadErr = &ozerr.Error{Code: ozerr.DiskFailed, Err: cause, Message: fmt.Sprintf(
 		"container %d could not be read at the start (%v); restart the server when its disk works", c.id, cause)}
@@ -236,15 +244,16 @@ func (c *container) leaveUnread(cause error) error {
 
 // replay applies the records from an offset on to the index.
 func (c *container) replay(from int64) (format.Result, error) {
-	b := builder{pieces: c.index.pieces}
+	b := builder{isShard: c.index.isShard}
 	res, err := format.Scan(c.file, c.salt, from, b.add)
+	// Without a checkpoint, the records are the whole index. After an error, the caller discards the index.
 	if err != nil || c.index.stored == nil {
 		c.index = b.build()
 		return res, err
 	}
 	// The records are changes to the checkpoint, whose rows must be in memory to be changed.
 	changes := b.build().rows
-	if err := c.pin(localsOf(changes)...); err != nil {
+	if err := c.pinRows(localsOf(changes)...); err != nil {
 		return res, err
 	}
 	for _, r := range changes {
@@ -260,9 +269,10 @@ func (c *container) replay(from int64) (format.Result, error) {
 // truncateTail cuts off an incomplete end of the log and syncs the rest. The blocks found
 // there will be served, so they must not disappear with the next power loss.
 func (c *container) truncateTail(res format.Result) error {
-	if c.disk.ReadOnly { // nothing can be appended to the incomplete end
+	// On a read-only disk the incomplete end does no harm, because nothing will be appended to it.
+	if c.disk.ReadOnly {
 		c.durable = res.End
-		c.checkpointed = res.End
+		c.checkpointed = res.End // so that the stop does not try to write a checkpoint
 		return nil
 	}
 	if res.End < res.Size {
@@ -271,7 +281,7 @@ func (c *container) truncateTail(res format.Result) error {
 			return err
 		}
 	}
-	mayBeUnsynced := res.End != res.Checked
+	mayBeUnsynced := res.End != res.Checked // only the bytes up to Checked are known to be synced
 	wasTruncated := res.End < res.Size
 	if mayBeUnsynced || wasTruncated {
 		if err := c.file.Sync(); err != nil {

@@ -21,7 +21,7 @@ func (s *Set) create(ctx context.Context, id LogID) (c *container, err error) {
 	if errors.Is(err, ozerr.ContainerNotFound) {
 		d, err = s.diskFor(id)
 	}
-	if c != nil || err != nil {
+	if c != nil || err != nil { // it exists already, or cannot be created
 		release()
 		return c, err
 	}
@@ -39,7 +39,8 @@ func (s *Set) create(ctx context.Context, id LogID) (c *container, err error) {
 func (s *Set) diskFor(id LogID) (*disk, error) {
 	s.mu.RLock()
 	gone := s.gone[id] || s.gone[LogID{Container: id.Container}] // the replica's tombstone forbids shards too
-	isBeingCopied := s.building[id] != nil                       // and a copy is closed from the beginning
+	// A log that a repair is creating takes no writes of clients, so it counts as closed.
+	isBeingCopied := s.building[id] != nil
 	s.mu.RUnlock()
 	if gone || isBeingCopied {
 		return nil, ozerr.New(ozerr.ContainerClosed, "%v is closed", id)
@@ -47,6 +48,7 @@ func (s *Set) diskFor(id LogID) (*disk, error) {
 	return s.pickDisk()
 }
 
+// createOn creates an empty log on the disk d, and adds its container to the Set. The caller has locked the id.
 func (s *Set) createOn(d *disk, id LogID) error {
 	c, err := s.createLog(d, ".log", id.header())
 	if err != nil {
@@ -62,7 +64,7 @@ func (s *Set) createOn(d *disk, id LogID) error {
 		return errors.Join(errStopping, c.file.Close())
 	}
 	s.opt.OnCreate(id)
-	c.stateChanged()
+	c.reportSoon()
 	return nil
 }
 
@@ -72,7 +74,7 @@ func (s *Set) createLog(d *disk, suffix string, h format.FileHeader) (*container
 	// The file gets its name when the header is complete: a shorter log is always damage.
 	name := fileName(d, logOf(h), suffix)
 	err := vfs.WriteFile(d.FS, name, h.NewLog())
-	if notExist(err) && d.checkMark() == nil { // the disk is mounted, but another program has deleted the folder
+	if notExist(err) && d.checkMounted() == nil { // the disk is mounted, but another program has deleted the folder
 		if err = vfs.MkdirSynced(d.FS, d.containersDir()); err == nil {
 			err = vfs.WriteFile(d.FS, name, h.NewLog())
 		}

@@ -12,9 +12,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
-// Delete deletes blocks permanently and returns when that is durable. Unknown blocks and
-// containers are not an error. A closed container is removed with its last block. Old
-// shards keep their blocks until they are converted. All disks work at the same time.
+// Delete deletes blocks permanently, from the replica and all shards that are here, and returns when that is durable.
+// Unknown blocks and containers are not an error. A closed container is removed with its last block. All disks work at
+// the same time.
 func (s *Set) Delete(ctx context.Context, blocks []*commonpb.BlockID) error {
 	byContainer := map[uint64][]uint64{}
 	for _, b := range blocks {
@@ -50,7 +50,7 @@ func (s *Set) deleteIn(ctx context.Context, id LogID, locals []uint64) error {
 	for {
 		c, err := s.findOrBuilding(id)
 		if err == nil {
-			err = c.disk.responds()
+			err = c.disk.hangErr()
 		}
 		if err != nil {
 			return err
@@ -61,6 +61,7 @@ func (s *Set) deleteIn(ctx context.Context, id LogID, locals []uint64) error {
 			}
 			return s.removeIfEmpty(ctx, c)
 		})
+		// If a repair or a compaction has replaced the log meanwhile, the deletion is repeated in the new log.
 		if !errors.Is(err, errReplaced) {
 			return err
 		}
@@ -91,15 +92,16 @@ func (s *Set) removeIfEmpty(ctx context.Context, c *container) error {
 // removeLocked removes a container permanently. The caller has locked the id and holds
 // appendLock.
 func (s *Set) removeLocked(c *container) error {
+	// While the log is retiring, its missing file is not taken for a deletion by another program.
 	c.transition(eventBeginRetire)
-	defer c.transition(eventAbortRetire) // no effect once the log is stopped
+	defer c.transition(eventAbortRetire) // has an effect only if erase fails
 	if err := erase(c.disk, c.name); err != nil {
 		return ozerr.Wrap(ozerr.DiskFailed, err, "removing container %d", c.id)
 	}
 	s.mu.Lock()
 	delete(s.byID, c.name)
 	s.gone[c.name] = true
-	s.removedAt = s.clock.Add(1)
+	s.removedAt = s.clock.Add(1) // the next report is a full one, from which om learns of the removal
 	s.mu.Unlock()
 	s.opt.OnChange()
 	s.retire(c, ozerr.New(ozerr.ContainerClosed, "container %d was removed", c.id))
@@ -138,13 +140,14 @@ func (s *Set) DeleteContainer(ctx context.Context, id LogID) error {
 	}
 	s.mu.Lock()
 	c := s.byID[id]
-	delete(s.building, id) // install fails then, and the repair removes its log
+	// A repair that is creating the log misses this entry when it finishes. It then fails, and removes its file.
+	delete(s.building, id)
 	s.mu.Unlock()
 	if c == nil {
 		release()
 		return nil
 	}
-	if err := c.disk.responds(); err != nil {
+	if err := c.disk.hangErr(); err != nil {
 		release()
 		return err
 	}
@@ -171,8 +174,9 @@ func (c *container) delete(ctx context.Context, locals []uint64) error {
 	failpoint.Hit("dn/delete-before-punch")
 	for _, r := range rows {
 		c.punchBlock(r)
-		// A heartbeat with the new free space and the old size would look as if another program had released space.
-		// om would then blame that program when writers take the space, and evict no history for them.
+		// The size must shrink in step with the freed space. om attributes any change of free space that the sizes of
+		// the logs do not explain to another program. When writers fill the disk again, om would blame that program,
+		// and would not evict history to make space for them.
 		c.measureSize()
 	}
 	return nil
@@ -189,13 +193,14 @@ func (c *container) appendDeletes(ctx context.Context, locals []uint64) ([]row, 
 	return rows, c.logEnd(), err
 }
 
-// deleteLocked is like appendDeletes. The caller holds appendLock.
+// deleteLocked appends delete records, and marks the blocks as deleted in the index. It returns the rows of those that
+// were committed, whose bytes the caller can free after a sync. The caller holds appendLock.
 func (c *container) deleteLocked(locals []uint64) ([]row, error) {
-	if err := c.pin(locals...); err != nil {
+	if err := c.pinRows(locals...); err != nil {
 		return nil, err
 	}
-	fresh := c.undeleted(locals)
-	for ids := range slices.Chunk(fresh, format.MaxDelete) {
+	toDelete := c.undeleted(locals)
+	for ids := range slices.Chunk(toDelete, format.MaxDelete) {
 		if _, _, err := c.append(record{Record: format.NewDelete(ids)}); err != nil {
 			return nil, err
 		}
@@ -203,7 +208,7 @@ func (c *container) deleteLocked(locals []uint64) ([]row, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var rows []row
-	for _, local := range fresh {
+	for _, local := range toDelete {
 		p := c.pending[local]
 		c.dropPending(p)
 		if old, existed := c.index.remove(local); existed {
@@ -212,11 +217,12 @@ func (c *container) deleteLocked(locals []uint64) ([]row, error) {
 			rows = append(rows, p.commit.row)
 		}
 	}
-	c.markChanged()
+	c.markForReport()
 	return rows, nil
 }
 
-// undeleted returns those ids that have no delete record yet, sorted and without duplicates. The rows are pinned.
+// undeleted returns those ids that have no delete record yet, sorted and without duplicates. It looks only in memory,
+// so the caller must have loaded the rows with pinRows.
 func (c *container) undeleted(locals []uint64) []uint64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

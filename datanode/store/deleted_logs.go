@@ -16,9 +16,9 @@ import (
 var errDeleted = errors.New("its disk was unmounted, or another program has deleted or replaced its file; " +
 	"it can be read only until the next stop")
 
-// lostName reports whether another program has deleted or replaced the log. A lookup that fails says nothing about
+// isFileGone reports whether another program has deleted or replaced the log. A lookup that fails says nothing about
 // that, and is left to the checks of the disk.
-func (c *container) lostName() bool {
+func (c *container) isFileGone() bool {
 	path := c.logPath
 	if c.isNewLog() {
 		path = fileName(c.disk, c.name, ".new")
@@ -32,10 +32,10 @@ func (c *container) lostName() bool {
 	return state.role != roleRetiring && !state.isStopped()
 }
 
-// checkName returns errDeleted if a log that counts as healthy has lost its name.
-func (c *container) checkName() error {
-	countsAsCopy := c.healthy() && c.disk.usable() == nil
-	if countsAsCopy && c.lostName() {
+// checkFileExists returns errDeleted if a log that counts as healthy has lost its name.
+func (c *container) checkFileExists() error {
+	countsAsCopy := c.healthy() && c.disk.isolationErr() == nil
+	if countsAsCopy && c.isFileGone() {
 		return errDeleted
 	}
 	return nil
@@ -46,8 +46,8 @@ func (c *container) syncFile() error {
 	if err := c.file.Sync(); err != nil {
 		return err
 	}
-	if c.lostName() {
-		c.disk.lostLog.Store(true)
+	if c.isFileGone() {
+		c.disk.lostLog.Store(true) // makes Maintain look for other deleted logs on this disk
 		return errDeleted
 	}
 	return nil
@@ -77,20 +77,20 @@ func (d *disk) findsLostLog(all []*container, now time.Time) bool {
 		return false
 	}
 	d.namesSeen = now
-	return slices.ContainsFunc(all, func(c *container) bool { return c.disk == d && c.checkName() != nil })
+	return slices.ContainsFunc(all, func(c *container) bool { return c.disk == d && c.checkFileExists() != nil })
 }
 
-// markDeleted makes all containers of a disk unhealthy whose logs have lost their names or their ends.
-// They take no new blocks then, and a repair copies the old ones from the open file to a new log.
-func (s *Set) markDeleted(ctx context.Context, d *disk) error {
-	if err := d.checkMark(); err != nil { // an unmounted disk still has its logs
+// markLostLogs makes all containers of a disk unhealthy whose files another program has deleted, replaced or truncated.
+// They take no new blocks then, and a repair copies the old blocks from the open file to a new log.
+func (s *Set) markLostLogs(ctx context.Context, d *disk) error {
+	if err := d.checkMounted(); err != nil { // an unmounted disk still has its logs
 		d.requestCheck()
 		return err
 	}
 	// The whole folder may have been deleted, and the new logs need it.
-	var noFolder error
+	var mkdirErr error
 	if _, err := d.FS.List(d.containersDir()); err != nil {
-		noFolder = vfs.MkdirSynced(d.FS, d.containersDir())
+		mkdirErr = vfs.MkdirSynced(d.FS, d.containersDir())
 	}
 	for _, c := range s.containers() {
 		if c.disk != d {
@@ -99,10 +99,10 @@ func (s *Set) markDeleted(ctx context.Context, d *disk) error {
 		if err := c.lockAppend(ctx); err != nil {
 			return err
 		}
-		if err := cmp.Or(c.checkName(), c.checkLength()); err != nil {
+		if err := cmp.Or(c.checkFileExists(), c.checkLength()); err != nil {
 			c.markDamaged(err)
 		}
 		c.unlockAppend()
 	}
-	return noFolder
+	return mkdirErr
 }

@@ -61,9 +61,9 @@ type disk struct {
 	namesSeen   time.Time     // when Maintain has last looked up all logs
 	maintaining atomic.Bool
 	checking    atomic.Bool
-	checkTurn   ticks.Mutex               // checks and probes use the same file
-	speedTurn   ticks.Mutex               // guards speedFile
-	lastClient  atomic.Pointer[time.Time] // see giveWay; nil: none yet
+	checkFileMu ticks.Mutex               // checks and probes use the same file
+	speedFileMu ticks.Mutex               // guards speedFile
+	lastClient  atomic.Pointer[time.Time] // see yieldToClients; nil: none yet
 	importing   chan struct{}             // semaphore, see importSteps
 	picked      time.Time                 // for a new log; guarded by Set.picking
 
@@ -86,14 +86,15 @@ type disk struct {
 	scratch sync.Pool // of *[smallRecords]byte, for encoding records; idle containers hold none
 }
 
-// newDisk monitors the operations on d, one of several disks. onFail is called when the disk is isolated.
-func newDisk(d Disk, opt Options, disks int, checkSoon chan<- struct{}, onFail func(error)) *disk {
+// newDisk returns d with all its operations monitored. The disk gets an equal share of the memory of diskCount disks.
+// It sends on checkSoon when it needs a check, and calls onFail when it is isolated.
+func newDisk(d Disk, opt Options, diskCount int, checkSoon chan<- struct{}, onFail func(error)) *disk {
 	opened := &disk{
 		Disk: d, raw: d.FS, onFail: onFail, checkSoon: checkSoon, failed: d.Failed,
 		reserves: diskspace.Settings{DatanodeReserve: opt.MinFree, MetadataReserve: opt.MetadataReserve},
-		buffers:  newBuffers(opt.ResponseMemory / int64(disks)), importing: make(chan struct{}, importSteps),
+		buffers:  newBuffers(opt.ResponseMemory / int64(diskCount)), importing: make(chan struct{}, importSteps),
 		reads: fairqueue.New(readWindow),
-		hung:  make(chan struct{}), ops: map[uint64]time.Time{}, runMemory: opt.RunMemory / int64(disks),
+		hung:  make(chan struct{}), ops: map[uint64]time.Time{}, runMemory: opt.RunMemory / int64(diskCount),
 	}
 	opened.manifests, _ = lru.New[manifestKey, format.Manifest](maxManifests) // fails only without a size
 	opened.Watch = cmp.Or(d.Watch, new(diskprogress.Watch))
@@ -104,9 +105,9 @@ func newDisk(d Disk, opt Options, disks int, checkSoon chan<- struct{}, onFail f
 
 func (d *disk) containersDir() string { return path.Join(d.Dir, "containers") }
 
-// do runs f, which uses the disk, and waits for it until ctx ends or the disk is known to
-// hang. Then f continues in the background, so it must not use memory that the caller
-// reuses. Call responds first.
+// do runs f, which uses the disk, and waits for it until ctx ends or the disk is known to hang. Then f continues in the
+// background, so it must not use memory that the caller reuses. do starts f even on a disk that hangs already, so
+// callers check hangErr first.
 func (d *disk) do(ctx context.Context, f func() error) error {
 	done := make(chan error, 1)
 	d.start(func() { done <- f() })
@@ -114,7 +115,7 @@ func (d *disk) do(ctx context.Context, f func() error) error {
 	case err := <-done:
 		return err
 	case <-d.hung:
-		return d.responds()
+		return d.hangErr()
 	case <-ctx.Done():
 		return ozerr.Wrap(ozerr.Timeout, ctx.Err(), "waiting for disk %s", d.Dir)
 	}
@@ -153,7 +154,7 @@ func (d *disk) waitIdle(ctx context.Context) error {
 	case <-idle:
 		return nil
 	case <-d.hung:
-		return d.responds()
+		return d.hangErr()
 	case <-ctx.Done():
 		return ozerr.Wrap(ozerr.Timeout, ctx.Err(), "waiting for disk %s", d.Dir)
 	}

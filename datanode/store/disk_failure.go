@@ -34,14 +34,14 @@ const checkFile = "disk-check.tmp"
 func (s *Set) CheckDisks(ctx context.Context) (again bool) {
 	var failing atomic.Bool
 	_ = s.eachDisk(func(d *disk) error {
-		if d.usable() != nil || !d.checking.CompareAndSwap(false, true) {
+		if d.isolationErr() != nil || !d.checking.CompareAndSwap(false, true) {
 			return nil // isolated, or its last check is still running
 		}
 		start := time.Now()
 		err := d.do(ctx, func() error {
 			defer d.checking.Store(false)
-			d.checkTurn.Lock()
-			defer d.checkTurn.Unlock()
+			d.checkFileMu.Lock()
+			defer d.checkFileMu.Unlock()
 			return d.check(checkFile, s.opt.Check.Size)
 		})
 		if ctx.Err() == nil {
@@ -59,7 +59,7 @@ func (s *Set) CheckDisks(ctx context.Context) (again bool) {
 // call it often.
 func (s *Set) IsolateHanging(now time.Time) {
 	for _, d := range s.disks {
-		if age := d.silence(now); age > s.opt.Check.Timeout && d.responds() == nil {
+		if age := d.silence(now); age > s.opt.Check.Timeout && d.hangErr() == nil {
 			why := ozerr.New(ozerr.DiskFailed, "it has not answered for %v", age.Round(time.Millisecond))
 			d.isolate(why, diskHangs)
 		}
@@ -84,7 +84,7 @@ func (s *Set) IsolateAll(why error) {
 // FailedDisks counts the isolated disks and all disks.
 func (s *Set) FailedDisks() (failed, total int) {
 	for _, d := range s.disks {
-		if d.usable() != nil {
+		if d.isolationErr() != nil {
 			failed++
 		}
 	}
@@ -98,6 +98,7 @@ func (d *disk) recordCheck(err error, c Check) (again bool) {
 		err = nil // a full disk is healthy
 	}
 	d.mu.Lock()
+	// d.checks says for each of the last c.Tests checks whether it has failed.
 	d.checks = append(d.checks, err != nil)
 	d.checks = d.checks[max(0, len(d.checks)-c.Tests):]
 	recent := len(d.checks)
@@ -115,11 +116,11 @@ func (d *disk) recordCheck(err error, c Check) (again bool) {
 	return err != nil
 }
 
-// check writes, syncs, reads back and removes a file. It uses the raw file system, because
-// a single error must not isolate the disk, but counts as an operation for IsolateHanging.
+// check writes, syncs, reads back and removes a file. It bypasses the monitored file system, in which a single error
+// would isolate the disk. So it registers itself with startOp, and IsolateHanging still notices if it hangs.
 func (d *disk) check(file string, size int) error {
 	defer d.startOp()()
-	if err := d.checkMark(); err != nil {
+	if err := d.checkMounted(); err != nil {
 		return err
 	}
 	name := path.Join(d.Dir, file)
@@ -135,8 +136,9 @@ func (d *disk) check(file string, size int) error {
 	return errors.Join(err, d.raw.Remove(name))
 }
 
-// checkMark returns an error if Disk.Mark cannot be opened.
-func (d *disk) checkMark() error {
+// checkMounted returns an error if the file Disk.Mark cannot be opened. The data directory always has that file, unless
+// its disk is not mounted.
+func (d *disk) checkMounted() error {
 	if d.Mark == "" {
 		return nil
 	}
@@ -207,8 +209,8 @@ func (d *disk) isolate(err error, hanging bool) {
 	}
 }
 
-// usable returns nil, or why the disk is isolated.
-func (d *disk) usable() error {
+// isolationErr returns why the disk is isolated, or nil if it is in use.
+func (d *disk) isolationErr() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.failure()
@@ -221,9 +223,9 @@ func (d *disk) failure() error {
 	return ozerr.Wrap(ozerr.DiskFailed, d.failed, "disk %s has failed", d.Dir)
 }
 
-// responds returns an error if the disk is known to hang. An isolated disk that responds
+// hangErr returns an error if the disk is known to hang. An isolated disk that responds
 // can still be read.
-func (d *disk) responds() error {
+func (d *disk) hangErr() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.hanging {

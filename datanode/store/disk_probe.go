@@ -15,14 +15,14 @@ func (s *Set) ProbeDisks(ctx context.Context, write bool) error {
 		return errDraining
 	}
 	return s.eachDisk(func(d *disk) error {
-		if d.usable() != nil {
+		if d.isolationErr() != nil { // the reports show this disk as failed already
 			return nil
 		}
 		return d.do(ctx, func() error {
 			if err := d.probe(ctx, write, s.opt.Check.Size); err != nil || !write {
 				return err
 			}
-			return s.markDeleted(ctx, d)
+			return s.markLostLogs(ctx, d)
 		})
 	})
 }
@@ -30,7 +30,7 @@ func (s *Set) ProbeDisks(ctx context.Context, write bool) error {
 // TestSpeed writes, syncs, reads and removes a file of so many bytes on each disk in use.
 func (s *Set) TestSpeed(ctx context.Context, bytes int) error {
 	return s.eachDisk(func(d *disk) error {
-		if d.usable() != nil {
+		if d.isolationErr() != nil {
 			return nil
 		}
 		return d.do(ctx, func() error { return d.testSpeed(ctx, bytes) })
@@ -40,11 +40,13 @@ func (s *Set) TestSpeed(ctx context.Context, bytes int) error {
 // speedFile differs from checkFile, so that probes do not wait for the test of a slow disk.
 const speedFile = "disk-speed.tmp"
 
+// testSpeed writes, syncs, reads and removes a file of so many bytes. The caller measures the time. A full disk is no
+// error.
 func (d *disk) testSpeed(ctx context.Context, bytes int) error {
-	if d.speedTurn.LockContext(ctx) != nil {
+	if d.speedFileMu.LockContext(ctx) != nil {
 		return ozerr.Ended(ctx, "waiting for another test of the disk")
 	}
-	defer d.speedTurn.Unlock()
+	defer d.speedFileMu.Unlock()
 	err := d.check(speedFile, bytes)
 	if isFull(err) {
 		_ = d.raw.Remove(path.Join(d.Dir, speedFile)) // it may not exist
@@ -53,12 +55,14 @@ func (d *disk) testSpeed(ctx context.Context, bytes int) error {
 	return ozerr.Wrap(ozerr.DiskFailed, err, "disk %s", d.Dir)
 }
 
+// probe returns an error if the disk is not mounted or, with write, cannot store a file of size bytes. It leaves the
+// decision to isolate the disk to a regular check, which it requests.
 func (d *disk) probe(ctx context.Context, write bool, size int) error {
-	if d.checkTurn.LockContext(ctx) != nil {
+	if d.checkFileMu.LockContext(ctx) != nil {
 		return ozerr.Ended(ctx, "waiting for a check of the disk")
 	}
-	defer d.checkTurn.Unlock()
-	err := d.checkMark()
+	defer d.checkFileMu.Unlock()
+	err := d.checkMounted()
 	if err == nil && write {
 		err = d.check(checkFile, size)
 	}

@@ -16,6 +16,7 @@ const readWindow = 3 * runBytes
 // small reads do not wait behind large reads. The gateways have already ordered the requests of different users.
 // Prefetches have a queue of their own, or the reads of a prefetched run would wait for the prefetches of all others.
 func (d *disk) awaitRead(ctx context.Context, req *dnpb.ReadRequest, n int) (*fairqueue.Grant, error) {
+	// Prefetches are recognized by their size. The flag Slow serves only to give them their own queue.
 	isPrefetch := n == runBytes
 	class := fairqueue.Class{Small: n < format.Unit, Slow: isPrefetch}
 	if req.GetBackground() || req.GetThrottled() {
@@ -25,7 +26,7 @@ func (d *disk) awaitRead(ctx context.Context, req *dnpb.ReadRequest, n int) (*fa
 	if err != nil {
 		return nil, ozerr.Wrap(ozerr.Timeout, err, "waiting for disk %s", d.Dir)
 	}
-	if err := d.responds(); err != nil {
+	if err := d.hangErr(); err != nil {
 		grant.Release()
 		return nil, err
 	}

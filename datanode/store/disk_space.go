@@ -74,11 +74,11 @@ func (c *container) workOf(p *pending, in *incoming) diskspace.Work {
 	endsBegunBlock := in.commit && p.length > 0
 	endsPiece := c.name.Shard != 0 && endsBegunBlock
 	switch {
-	case c.isNewLog() && c.logEnd() < c.mayBorrow:
+	case c.isNewLog() && c.logEnd() < c.borrowLimit: // the old log will give this much space back
 		return diskspace.Compaction
-	case in.heals, c.isNewLog(): // om has decided which copies may come this far
+	case in.heals, c.isNewLog(): // any repair counts as urgent, because om decides which ones a full disk gets
 		return diskspace.UrgentRepair
-	case endsPiece:
+	case endsPiece: // the last chunk of a shard's piece of a block
 		return diskspace.EndOfUpload
 	}
 	return diskspace.BegunUpload
@@ -102,6 +102,7 @@ func (d *disk) queryUsage() error {
 	case <-query.done:
 		return query.err
 	case <-t.C:
+		// For a while the disk counts as merely slow, and callers go on with the last known values.
 		if hasOldUsage && time.Since(query.began) < usageSilence {
 			return errOldUsage
 		}
@@ -117,7 +118,8 @@ func (d *disk) readUsage(query *usageQuery) {
 	defer d.mu.Unlock()
 	query.err = err
 	if err == nil {
-		// The file system does not know of bytes that were reserved during the call, or that wait in memory.
+		// The file system may not have counted two kinds of accepted bytes yet: those that writers have reserved during
+		// the call, and the chunks that wait in memory to be appended as a run.
 		u.Free -= min(u.Free, query.reserved+uint64(d.inRuns.Load()))
 		d.usage = u
 		d.usageAt = time.Now()
@@ -128,29 +130,33 @@ func (d *disk) readUsage(query *usageQuery) {
 	close(query.done)
 }
 
-// reserve subtracts n bytes from the free space, or fails if that would use more of the reserve than is allowed.
-func (d *disk) reserve(n int64, work diskspace.Work) error {
-	if err := d.usable(); err != nil {
+// takeSpace subtracts n bytes from the known free space before they are written. It returns DiskFull if that would
+// leave less than the reserve that this kind of work must keep free.
+func (d *disk) takeSpace(n int64, work diskspace.Work) error {
+	if err := d.isolationErr(); err != nil {
 		return err
 	}
 	var reserve uint64
-	for _, fresh := range []bool{false, true} { // never refuse because of an old value
+	// The first round uses the remembered free space. Before a write is refused, a second round asks the disk.
+	for _, fresh := range []bool{false, true} {
 		u, _, err := d.space(fresh)
 		if err != nil && err != errOldUsage {
 			return ozerr.Wrap(ozerr.DiskFailed, err, "free space of %s", d.Dir)
 		}
 		reserve = d.keptFrom(work, u)
 		needed := reserve + uint64(n)
-		if !fresh { // other datanodes on this file system may have written since, and must not take om's space together
+		// A remembered value must show twice the reserve, because other datanodes on this file system may have written
+		// since. Together they could otherwise take the space that om needs.
+		if !fresh {
 			needed += reserve
 		}
 		if u.Free >= needed {
 			if work == diskspace.Compaction {
-				d.borrowed.Add(uint64(n))
+				d.borrowed.Add(uint64(n)) // lowers the reserve meanwhile, so that writers lose no space
 			}
 			d.mu.Lock()
 			d.usage.Free -= min(d.usage.Free, uint64(n))
-			if d.query != nil {
+			if d.query != nil { // its result will replace d.usage, and may not include these bytes
 				d.query.reserved += uint64(n)
 			}
 			d.mu.Unlock()

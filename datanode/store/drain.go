@@ -50,8 +50,9 @@ func (s *Set) noteDrainProgress() {
 	}
 }
 
-// admit returns errDraining for a request that a draining Set does not accept. It answers a probe with
-// ozerr.ContainerClosed if the block should end, so that a slow writer does not delay the closing.
+// admit decides whether a write request may proceed. Before a planned stop (draining), only requests that end a begun
+// block may. A probe, with which an idle writer asks whether to go on, gets ozerr.ContainerClosed if the container is
+// no longer open. The writer then ends its block, and does not delay the closing.
 func (s *Set) admit(req *dnpb.WriteRequest) error {
 	commitsBegunBlock := req.GetCommit() && req.GetOffset() > 0
 	endsBlock := commitsBegunBlock || req.GetTruncate()

@@ -27,15 +27,16 @@ func (d *disk) startOp() (end func()) {
 	d.opSeq++
 	n := d.opSeq
 	start := time.Now()
-	d.load.advance(start, len(d.ops) > 0)
+	wasBusy := len(d.ops) > 0
+	d.load.advance(start, wasBusy)
 	d.ops[n] = start
 	return func() {
 		d.opsMu.Lock()
 		defer d.opsMu.Unlock()
 		delete(d.ops, n)
 		now := time.Now()
-		d.load.advance(now, true)
-		if now.Sub(start) >= deviceTime {
+		d.load.advance(now, true)         // the disk was busy until now, at least with this operation
+		if now.Sub(start) >= deviceTime { // a quicker operation has only used the page cache
 			d.lastProgress = now
 		}
 	}
@@ -143,8 +144,9 @@ func (f monitoredFile) WriteAt(p []byte, off int64) (int, error) {
 	return n, f.noteChangeError(err, off)
 }
 
-// noteChangeError is noteWriteError for a change that begins or ends at the given offsets. The kernel has to read a
-// sector of which only a part changes. If such a sector is bad, the disk has not failed.
+// noteChangeError handles the error of a write, a truncation or a hole that begins or ends at the offsets edges. An I/O
+// error isolates the disk, unless an edge lies inside a bad sector. The kernel has to read a sector of which only a
+// part changes, so that sector alone explains the error.
 func (f monitoredFile) noteChangeError(err error, edges ...int64) error {
 	if err == nil || !isDiskError(err) {
 		return err

@@ -31,13 +31,13 @@ func (r row) off() int64    { return int64(r.location &^ 7) }
 // index has the totals of a container, and a sorted list of rows. Block ids are assigned in ascending ranges, so an
 // insert moves few rows. It is not safe for concurrent use, and never reads the disk.
 //
-// Invariant: if stored is not nil, a block that is not in rows has its row there. So container.pin must precede any
+// Invariant: if stored is not nil, a block that is not in rows has its row there. So container.pinRows must precede any
 // change of such a block. The blocks in quarantine are always in rows.
 type index struct {
 	rows    []row
 	stored  *storedIndex // nil until the container has a checkpoint
 	deleted uint64       // number of rows of deleted blocks
-	pieces  bool         // of a shard: the digest leaves out the checksums, which differ between shards
+	isShard bool         // of a shard: the digest leaves out the checksums, which differ between shards
 	blocks  uint64       // live
 	bytes   uint64       // of live blocks
 	content uint64       // digest of the live blocks
@@ -63,7 +63,7 @@ func mix(z uint64) uint64 {
 
 // digestOf returns what a block contributes to the digest of the content.
 func (x *index) digestOf(r row) uint64 {
-	if x.pieces {
+	if x.isShard {
 		r.crc = 0 // so that all shards of a container have the same digest
 	}
 	return r.digest()
@@ -103,9 +103,9 @@ func (x *index) put(r row) {
 	x.addToTotals(r)
 }
 
-// replace adds a committed block in place of an existing one, whose row it returns. A
-// deleted block must not return.
-func (x *index) replace(r row) (old row, was bool) {
+// replace adds a committed block, and returns the row of the block with the same id that it has replaced, if any. It
+// does nothing if the id was deleted, because a deleted block must not return.
+func (x *index) replace(r row) (old row, replaced bool) {
 	i, ok := slices.BinarySearchFunc(x.rows, r.local, byLocal)
 	if !ok {
 		x.put(r)
@@ -116,6 +116,7 @@ func (x *index) replace(r row) (old row, was bool) {
 		return row{}, false
 	}
 	x.rows[i] = r
+	// The totals do not include blocks in quarantine.
 	if _, isInQuarantine := x.quarantined[r.local]; !isInQuarantine {
 		x.subtractFromTotals(old)
 		x.addToTotals(r)
@@ -147,7 +148,8 @@ func (x *index) quarantine(since map[uint64]int64) {
 }
 
 // remove marks a block as deleted, known or not, and returns its previous row.
-func (x *index) remove(local uint64) (old row, was bool) {
+// A row with nothing but the id stands for a deleted block.
+func (x *index) remove(local uint64) (old row, existed bool) {
 	i, ok := slices.BinarySearchFunc(x.rows, local, byLocal)
 	if !ok {
 		x.rows = slices.Insert(x.rows, i, row{local: local})
@@ -159,7 +161,7 @@ func (x *index) remove(local uint64) (old row, was bool) {
 		return old, false
 	}
 	if _, isInQuarantine := x.quarantined[local]; isInQuarantine {
-		delete(x.quarantined, local)
+		delete(x.quarantined, local) // the totals do not include blocks in quarantine
 	} else {
 		x.subtractFromTotals(old)
 	}
@@ -224,10 +226,12 @@ func merge(newer, older []row) []row {
 
 // builder collects rows in log order and builds an index from them.
 type builder struct {
-	rows   []row
-	pieces bool // see index
+	rows    []row
+	isShard bool // see index
 }
 
+// add collects a row for each block that a record commits or deletes. A row with nothing but the id is a deletion. The
+// error is always nil, and is there for format.Scan.
 func (b *builder) add(f format.Found) error {
 	switch f.Type {
 	case format.Whole, format.Commit:
@@ -249,10 +253,10 @@ func (b *builder) build() index {
 		if c := cmp.Compare(x.local, y.local); c != 0 {
 			return c
 		}
-		return cmp.Compare(min(x.location, 1), min(y.location, 1))
+		return cmp.Compare(min(x.location, 1), min(y.location, 1)) // 0 for a deletion, 1 for any other row
 	})
 	x := index{rows: slices.CompactFunc(b.rows, func(a, b row) bool { return a.local == b.local })}
-	x.pieces = b.pieces
+	x.isShard = b.isShard
 	x.countAll(x.rows)
 	return x
 }

@@ -22,7 +22,7 @@ func (c *container) rowOf(local uint64, from source) (r row, known bool, err err
 		stored := c.index.stored
 		c.mu.RUnlock()
 		if known || stored == nil {
-			return r, known, c.unreadErr
+			return r, known, c.unreadErr // nil, unless the start could not read the log
 		}
 		rows, err := c.page(stored, stored.pageOf(local), from)
 		if i, ok := slices.BinarySearchFunc(rows, local, byLocal); ok {
@@ -34,7 +34,8 @@ func (c *container) rowOf(local uint64, from source) (r row, known bool, err err
 	}
 }
 
-// awaitRow is rowOf for a caller that must not hang with the disk.
+// awaitRow returns the row of a block, and whether there is one. Unlike rowOf, it returns when ctx ends, even if the
+// disk hangs. That costs a goroutine, so it tries the memory first.
 func (c *container) awaitRow(ctx context.Context, local uint64) (row, bool, error) {
 	if r, known, err := c.rowOf(local, fromMemory); err != vfs.ErrNotCached {
 		return r, known, err
@@ -45,7 +46,7 @@ func (c *container) awaitRow(ctx context.Context, local uint64) (row, bool, erro
 		r, known, err = c.rowOf(local, fromDisk)
 		return err
 	})
-	if err != nil { // the disk may still write r
+	if err != nil { // after a timeout the function above may still be running, so r must not be read
 		return row{}, false, err
 	}
 	return r, known, nil
@@ -53,7 +54,7 @@ func (c *container) awaitRow(ctx context.Context, local uint64) (row, bool, erro
 
 // useIndex is disk.do for a function that reads the index. After an error, the function may still be running.
 func (c *container) useIndex(ctx context.Context, read func() error) error {
-	if err := c.disk.responds(); err != nil {
+	if err := c.disk.hangErr(); err != nil {
 		return err
 	}
 	return c.disk.do(ctx, read)
@@ -85,9 +86,9 @@ func (c *container) isGone(local uint64) bool {
 	return errors.Is(err, ozerr.BlockNotFound)
 }
 
-// pin copies the stored rows of blocks into memory, where they can be changed until the next checkpoint. It may read
-// the disk. The caller holds appendLock.
-func (c *container) pin(locals ...uint64) error {
+// pinRows copies the stored rows of blocks into memory, where they can be changed until the next checkpoint. It may
+// read the disk. The caller holds appendLock.
+func (c *container) pinRows(locals ...uint64) error {
 	var rows []row
 	for _, local := range c.unpinned(locals) {
 		r, known, err := c.rowOf(local, fromDisk)
@@ -126,24 +127,25 @@ func (c *container) unpinned(locals []uint64) (rest []uint64) {
 func (c *container) rowsFrom(first uint64) (rows []row, last uint64, err error) {
 	c.mu.RLock()
 	stored := c.index.stored
-	number := 0
+	pageNumber := 0
 	last = math.MaxUint64
 	if stored != nil {
-		number = stored.pageOf(first)
-		last = stored.lastOf(number)
+		pageNumber = stored.pageOf(first)
+		last = stored.lastOf(pageNumber)
 	}
 	changed := between(c.index.rows, first, last)
-	if len(changed) > pageRows {
+	if len(changed) > pageRows { // the range ends earlier, so that the result stays small
 		changed = changed[:pageRows]
 		last = changed[pageRows-1].local
 	}
 	changed = slices.Clone(changed) // for use without the lock
 	c.mu.RUnlock()
 	if stored == nil {
+		// Without a checkpoint, all rows are in memory. unreadErr is nil unless the start could not read the log.
 		return changed, last, c.unreadErr
 	}
-	page, err := c.page(stored, number, fromDiskOnce)
-	if err == errSuperseded {
+	page, err := c.page(stored, pageNumber, fromDiskOnce)
+	if err == errSuperseded { // a newer checkpoint was written meanwhile
 		return c.rowsFrom(first)
 	}
 	return merge(changed, between(page, first, last)), last, err
@@ -169,7 +171,8 @@ func (c *container) allRows(after uint64) iter.Seq2[row, error] {
 	}
 }
 
-// selectRows returns up to limit wanted rows with ids in (after, last]. It does not hang with the disk.
+// selectRows returns up to limit wanted rows with ids in (after, last]. It returns when ctx ends, even if the disk
+// hangs.
 func (c *container) selectRows(ctx context.Context, after, last uint64, limit int,
 	isWanted func(row) bool) ([]row, error) {
 	var rows []row
@@ -187,7 +190,7 @@ func (c *container) selectRows(ctx context.Context, after, last uint64, limit in
 		}
 		return nil
 	})
-	if err != nil { // the disk may still write rows
+	if err != nil { // after a timeout the function above may still be running, so rows must not be read
 		return nil, err
 	}
 	return rows, nil

@@ -103,14 +103,14 @@ const (
 // errSuperseded tells a lookup to begin again, with the newer checkpoint.
 var errSuperseded = errors.New("the checkpoint was written again")
 
-// page returns the rows of a page.
+// page returns the rows of page n of the checkpoint x.
 //
 // Invariant: the rows have the checksum of the page, unless the container has become unhealthy.
 func (c *container) page(x *storedIndex, n int, from source) ([]row, error) {
 	if x.rows == 0 {
 		return nil, nil
 	}
-	if all := x.rebuilt.Load(); all != nil {
+	if all := x.rebuilt.Load(); all != nil { // the file has failed, and its rows were rebuilt from the log
 		return between(*all, x.pages[n].first, x.lastOf(n)), nil
 	}
 	if rows, ok := c.pages.Get(pageKey{x, n}); ok {
@@ -125,12 +125,14 @@ func (c *container) page(x *storedIndex, n int, from source) ([]row, error) {
 		rows, err = c.rebuildIndex(x, err)
 		rows = slices.Clone(between(rows, x.pages[n].first, x.lastOf(n)))
 	}
-	if err == nil && from == fromDisk {
+	if err == nil && from == fromDisk { // not with fromDiskOnce: a pass over all pages would flood the cache
 		c.pages.Add(pageKey{x, n}, rows)
 	}
 	return rows, err
 }
 
+// readPage reads page n of the checkpoint x from its file, and verifies it. Only the last page may have fewer rows than
+// pageRows.
 func (c *container) readPage(x *storedIndex, n int) ([]row, error) {
 	f, err := c.disk.FS.Open(fileName(c.disk, c.name, ".idx"))
 	if err != nil {

@@ -45,17 +45,18 @@ func (c *container) rebuildIndex(x *storedIndex, cause error) (rows []row, err e
 	switch kept := x.rebuilt.Load(); {
 	case x.superseded:
 		return nil, errSuperseded
-	case kept != nil:
+	case kept != nil: // another lookup has rebuilt the rows already
 		return *kept, nil
 	case c.isStopped(): // the file may be that of a new log by now
 		return nil, c.closedError()
-	case lacksDescriptors(cause):
+	case lacksDescriptors(cause): // too many open files, so the checkpoint may be intact
 		return nil, ozerr.Wrap(ozerr.Unavailable, cause, "reading the index of container %d", c.id)
-	case x.rebuildErr != nil && time.Since(x.rebuildEnd) < rebuildPause:
+	case x.rebuildErr != nil && time.Since(x.rebuildEnd) < rebuildPause: // a rebuild has only just failed
 		return nil, x.rebuildErr
 	}
 	x.hasFailed.Store(true)
 	c.opt.Log.Warn().Err(cause).Uint64("container", c.id).Msg("checkpoint is unusable, reading the whole log")
+	// A whole index takes much memory, so a disk rebuilds one at a time, and keeps only the latest few.
 	c.disk.rebuilds.mu.Lock()
 	defer c.disk.rebuilds.mu.Unlock()
 	if rows, err = c.rebuildRows(x); err == nil {
@@ -101,8 +102,9 @@ func (c *container) loggedRows(end int64) ([]row, error) {
 	return b.build().rows, err
 }
 
-// bestRows returns the rows that the log has for a page, unless the log is damaged there and the page is not. If both
-// are damaged, the container becomes unhealthy, as it would at a start.
+// bestRows returns the rows of page n of the checkpoint x. logged are the rows that a scan of the log has found for
+// that page, and are used if they match its checksum. Otherwise the log is damaged, and the page itself is used, from
+// the cache or the file. If that is damaged too, the container becomes unhealthy, and logged is the best that is left.
 func (c *container) bestRows(x *storedIndex, n int, logged []row) ([]row, error) {
 	if crc32c.Sum(appendRows(nil, logged...)) == x.pages[n].crc {
 		return logged, nil

@@ -16,7 +16,8 @@ func (c *container) recoverRows(ctx context.Context) error {
 	if !hadBadSector || c.healthy() {
 		return nil
 	}
-	if c.isUnread() || c.disk.usable() != nil {
+	// A log that the start could not read has no index to add to, and an isolated disk is not read again.
+	if c.isUnread() || c.disk.isolationErr() != nil {
 		return nil
 	}
 	return c.disk.do(ctx, func() error {
@@ -39,10 +40,12 @@ func (c *container) rereadRows() ([]row, error) {
 	}
 	var saved []row
 	cp, err := c.readCheckpoint(func(page []byte) { saved = parseRows(saved, page) })
-	if err != nil || cp.Salt != c.salt {
+	if err != nil || cp.Salt != c.salt { // the checkpoint is unreadable, or belongs to an earlier log
 		return logged, nil
 	}
-	deleted := slices.DeleteFunc(slices.Clone(saved), row.exists) // the log may have lost these deletions
+	// The first argument of merge wins. So the log overrides the older checkpoint, except for the deletions in the
+	// checkpoint, whose records the log may have lost.
+	deleted := slices.DeleteFunc(slices.Clone(saved), row.exists)
 	return merge(deleted, merge(logged, saved)), nil
 }
 

@@ -22,7 +22,7 @@ func (s *Set) Inspect(ctx context.Context, id LogID, records bool) (damage, mend
 		if err != nil {
 			return "", "", err
 		}
-		if err := c.disk.usable(); err != nil {
+		if err := c.disk.isolationErr(); err != nil {
 			return err.Error(), "", nil
 		}
 		if !c.healthy() {
@@ -32,9 +32,9 @@ func (s *Set) Inspect(ctx context.Context, id LogID, records bool) (damage, mend
 		switch {
 		case err == nil:
 			return "", "", nil
-		case errors.Is(err, errCheckpointRestored):
+		case errors.Is(err, errCheckpointRestored): // only mended: the checkpoint merely repeats what the log has
 			return "", err.Error(), nil
-		case errors.Is(err, errHeaderRestored):
+		case errors.Is(err, errHeaderRestored): // repaired too, but it was damage to the log itself
 			return err.Error(), "", nil
 		case ctx.Err() != nil:
 			return "", "", ozerr.Ended(ctx, "inspecting a container")
@@ -54,6 +54,7 @@ func (s *Set) Inspect(ctx context.Context, id LogID, records bool) (damage, mend
 // inspect checks the name, the length and the header of the log; with records, also its records and its checkpoint.
 // It returns the first damage, or errHeaderRestored or errCheckpointRestored for damage that it has repaired.
 func (c *container) inspect(ctx context.Context, records bool) error {
+	// The lock keeps appends from changing the file while its length is checked.
 	if err := c.lockAppend(ctx); err != nil {
 		return err
 	}
@@ -61,7 +62,7 @@ func (c *container) inspect(ctx context.Context, records bool) error {
 	durable := c.durable
 	end := c.end
 	c.mu.RUnlock()
-	err := cmp.Or(c.checkName(), c.checkLength())
+	err := cmp.Or(c.checkFileExists(), c.checkLength())
 	c.unlockAppend()
 	if err != nil {
 		return err
@@ -77,6 +78,7 @@ func (c *container) inspect(ctx context.Context, records bool) error {
 			return err
 		}
 	}
+	// The header has two copies, and checkHeader was satisfied with one. This repairs the other.
 	if err := c.restoreHeader(); err != nil || !records {
 		return err
 	}
@@ -98,8 +100,8 @@ func (c *container) checkHeader() error {
 	return err
 }
 
-// inspectRecords verifies the headers and tables of the records before end. It follows the description in package
-// format and not its parser, because the check shares no code with what it checks.
+// inspectRecords verifies the checksums of the headers and tables of the records before end. On purpose it does not use
+// the parser of package format, so that a bug there cannot hide damage.
 func (c *container) inspectRecords(ctx context.Context, end int64) error {
 	const (
 		firstRecord = 4096
@@ -114,14 +116,16 @@ func (c *container) inspectRecords(ctx context.Context, end int64) error {
 		if err := cmp.Or(ctx.Err(), format.ReadFull(c.file, head, off)); err != nil {
 			return err
 		}
+		// A header has its magic at byte 0, its own checksum at 4, the table's length at 12, the payload's length at
+		// 32, and the table's checksum at 60. Its own checksum covers the salt, the offset, and the bytes from 8 on.
 		saltAndOffset := le.AppendUint64(le.AppendUint64(nil, c.salt), uint64(off))
 		sum := crc32.Update(crc32.Checksum(saltAndOffset, castagnoli), castagnoli, head[8:])
-		size := int(le.Uint32(head[12:]))
+		tableSize := int(le.Uint32(head[12:]))
 		isIntact := string(head[:4]) == "mOzR" && le.Uint32(head[4:]) == sum
-		if !isIntact || size > maxTable {
+		if !isIntact || tableSize > maxTable {
 			return fmt.Errorf("%w: the header of the record at byte %d", format.ErrInvalid, off)
 		}
-		table = slices.Grow(table[:0], size)[:size]
+		table = slices.Grow(table[:0], tableSize)[:tableSize]
 		if err := format.ReadFull(c.file, table, off+headerSize); err != nil {
 			return err
 		}
@@ -129,7 +133,7 @@ func (c *container) inspectRecords(ctx context.Context, end int64) error {
 			return fmt.Errorf("%w: the table of the record at byte %d", format.ErrInvalid, off)
 		}
 		payloadSize := int64(le.Uint32(head[32:]))
-		off += headerSize + int64(size) + payloadSize
+		off += headerSize + int64(tableSize) + payloadSize
 		off = (off + 7) &^ 7 // records begin at multiples of 8
 	}
 	return nil

@@ -17,7 +17,8 @@ func (c *container) readHeader() (format.FileHeader, error) {
 	return h, err
 }
 
-// loadHeader reads the header at a start. If the first sector is lost, the caller must treat the log as damaged.
+// loadHeader reads the header at a start. lost without an error means that the first sector is damaged, and the header
+// was recovered from the first record or the checkpoint. The caller must then treat the log as damaged.
 func (c *container) loadHeader() (lost bool, err error) {
 	h, err := c.readHeader()
 	lost = errors.Is(err, format.ErrHeaderLost)
@@ -43,15 +44,18 @@ func (c *container) recoverHeader() (format.FileHeader, error) {
 	return format.FileHeader{Salt: salt}, err
 }
 
-// recoverSalt prefers the checkpoint's salt, which survives the loss of many sectors. A record must confirm that salt,
-// because a crash after a repair or a compaction leaves the checkpoint of the previous log.
+// recoverSalt finds the salt of a log whose header is lost. No record can be verified without the salt. The
+// checkpoint's copy is tried first, because it survives the loss of many sectors. Otherwise the salt is computed from
+// the first record.
 func (c *container) recoverSalt() (uint64, error) {
 	salt, checkpointErr := c.saltOfCheckpoint()
 	if checkpointErr == nil {
 		return salt, nil
 	}
 	salt, logErr := format.RecoverSalt(c.file)
-	if isDamage(logErr) && !isDamage(checkpointErr) { // the salt is not lost while the checkpoint may be intact
+	// If the checkpoint was only unreadable, a later start may find the salt there, so the error must not say that it
+	// is lost.
+	if isDamage(logErr) && !isDamage(checkpointErr) {
 		return 0, checkpointErr
 	}
 	return salt, logErr
@@ -61,13 +65,16 @@ func (c *container) recoverSalt() (uint64, error) {
 func (c *container) saltOfCheckpoint() (uint64, error) {
 	var rows []row
 	cp, err := c.readCheckpoint(func(page []byte) { rows = parseRows(rows, page) })
-	if errors.Is(err, sectors.ErrBad) { // in a file of one sector, a passing error looks like damage
+	// In a file of one sector, a temporary failure of the disk looks like a bad sector. So the error is not wrapped
+	// (%v), and the caller does not take the checkpoint for lost.
+	if errors.Is(err, sectors.ErrBad) {
 		return 0, fmt.Errorf("the salt of the checkpoint cannot be read: %v", err)
 	} else if err != nil {
 		return 0, err
 	}
 	for _, r := range slices.Backward(slices.DeleteFunc(rows, row.deleted)) {
-		// After an error of the disk, each further attempt can take seconds.
+		// One valid record confirms the salt, and a damaged one is skipped. An I/O error ends the search, because each
+		// further attempt could take seconds.
 		if _, err := format.ReadRecord(c.file, cp.Salt, r.off()); err == nil || isDiskError(err) {
 			return cp.Salt, err
 		}

@@ -17,7 +17,7 @@ func (s *Set) Maintain(ctx context.Context, now time.Time) error {
 	defer cancel()
 	all := s.containers()
 	return s.eachDisk(func(d *disk) error {
-		if d.responds() != nil || !d.maintaining.CompareAndSwap(false, true) {
+		if d.hangErr() != nil || !d.maintaining.CompareAndSwap(false, true) {
 			return nil // it hangs, or its last round is still running
 		}
 		return d.do(ctx, func() error {
@@ -30,15 +30,16 @@ func (s *Set) Maintain(ctx context.Context, now time.Time) error {
 // maintainDisk maintains the containers of one disk.
 func (s *Set) maintainDisk(ctx context.Context, d *disk, all []*container, now time.Time) error {
 	var errs []error
+	// If a sync or the periodic lookup has found that another program has deleted one log, all logs are examined.
 	if d.lostLog.Swap(false) || d.findsLostLog(all, now) {
-		errs = append(errs, s.markDeleted(ctx, d))
+		errs = append(errs, s.markLostLogs(ctx, d))
 	}
 	for _, c := range all {
 		if c.disk != d {
 			continue
 		}
-		closed, err := c.maintain(ctx, now)
-		if closed {
+		hasJustClosed, err := c.maintain(ctx, now)
+		if hasJustClosed {
 			err = s.removeIfEmpty(ctx, c)
 		}
 		errs = append(errs, err, s.expireQuarantine(ctx, c, now))
@@ -62,6 +63,7 @@ func (c *container) maintain(ctx context.Context, now time.Time) (closed bool, e
 		err = c.finishClose(ctx)
 		return err == nil, err
 	}
+	// Each step acts only if it is due: a new checkpoint, a record of the durable length, and holes for unused bytes.
 	err = errors.Join(c.saveChangedRows(ctx, now), c.appendMark())
 	c.punchDead()
 	if c.sizeStale.Swap(false) {
@@ -75,15 +77,15 @@ func (c *container) maintain(ctx context.Context, now time.Time) (closed bool, e
 func (c *container) dropIdle(now time.Time) (left int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	since := now.Add(-c.opt.Idle)
+	cutoff := now.Add(-c.opt.Idle)
 	if c.state.isClosing() {
-		since = now.Add(-c.opt.ClosingIdle)
+		cutoff = now.Add(-c.opt.ClosingIdle)
 	}
 	for _, p := range c.pending {
 		if p.commit != nil {
 			continue // the next sync makes it visible
 		}
-		if p.touched.Before(since) {
+		if p.touched.Before(cutoff) {
 			c.dropPending(p)
 		} else {
 			left++

@@ -22,7 +22,8 @@ func (s *Set) pickDisk() (*disk, error) {
 	}
 	s.picking.Lock()
 	defer s.picking.Unlock()
-	// A disk needs a quarter of the space of the emptiest one, but space for a whole container is always enough.
+	// A disk needs a quarter of the free space of the emptiest one, but ampleSpace (a whole container) is always
+	// enough. The minimum of one byte rules out full disks.
 	enough := max(min(slices.Max(freeOf)/4, ampleSpace), 1)
 	writing := s.writing()
 	fewestLogs := math.MaxInt
@@ -47,31 +48,31 @@ func (s *Set) pickDisk() (*disk, error) {
 		best = best[1:]
 	}
 	d := s.disks[best[0]]
-	d.picked = s.opt.Now()
+	d.picked = s.opt.Now() // the next call counts the new log, even if that does not exist yet
 	return d, nil
 }
 
 // freeSpaces returns the free bytes of each disk, or why none has any.
 func (s *Set) freeSpaces() ([]uint64, error) {
 	freeOf := make([]uint64, len(s.disks))
-	var last error = ozerr.New(ozerr.DiskFull, "no disk has space for a new container")
+	var whyNone error = ozerr.New(ozerr.DiskFull, "no disk has space for a new container")
 	for i, d := range s.disks {
-		if err := d.usable(); err != nil {
-			last = err
+		if err := d.isolationErr(); err != nil {
+			whyNone = err
 			continue
 		}
 		_, free, err := d.space(askDisk)
 		switch err {
 		case nil:
 			freeOf[i] = free
-		case errOldUsage: // a disk that answers slowly is the last choice
+		case errOldUsage: // the disk answers slowly; with a single free byte it is the last choice
 			freeOf[i] = min(free, 1)
 		default:
-			last = ozerr.Wrap(ozerr.DiskFailed, err, "free space of %s", d.Dir)
+			whyNone = ozerr.Wrap(ozerr.DiskFailed, err, "free space of %s", d.Dir)
 		}
 	}
 	if slices.Max(freeOf) == 0 {
-		return nil, last
+		return nil, whyNone
 	}
 	return freeOf, nil
 }

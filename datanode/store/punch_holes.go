@@ -18,6 +18,7 @@ func (c *container) punchBlock(r row) {
 	c.punchPieces(m.Pieces)
 }
 
+// punchPieces frees the disk space of ranges of the log, and has Maintain measure the file again.
 func (c *container) punchPieces(pieces []format.Piece) {
 	c.sizeStale.Store(true)
 	for _, p := range pieces {
@@ -38,8 +39,9 @@ type deadRange struct {
 	until  int64
 }
 
-// dropPending removes a block that was being written, and records its dead bytes. It keeps
-// a block whose commit record is in the log: the sync loop handles that. c.mu is held.
+// dropPending forgets a block that was being written; p may be nil. It frees the chunks in memory, and lists those in
+// the log as dead, to be punched later. If the block has a commit record already, its bytes are left to the caller.
+// c.mu is held.
 func (c *container) dropPending(p *pending) {
 	if p == nil {
 		return
@@ -51,7 +53,8 @@ func (c *container) dropPending(p *pending) {
 	}
 }
 
-// punchDead punches the dead ranges that the checkpoint covers.
+// punchDead frees the space of the dead ranges that the checkpoint covers. The others must wait, because a start scans
+// the log behind the checkpoint, and would take a hole there for an interrupted write.
 func (c *container) punchDead() {
 	c.mu.Lock()
 	var due []deadRange
@@ -64,7 +67,7 @@ func (c *container) punchDead() {
 	})
 	c.mu.Unlock()
 	for _, d := range due {
-		if d.pieces != nil {
+		if d.pieces != nil { // bytes that were never committed, and so have no row
 			c.punchPieces(d.pieces)
 		} else {
 			c.punchBlock(d.row)
@@ -86,6 +89,7 @@ func (c *container) punchReplaced(ctx context.Context) error {
 	if !due {
 		return nil
 	}
+	// Holes are allowed only in what a checkpoint covers. The next start would take any other for an interrupted write.
 	if err := c.checkpoint(ctx, dnpb.ContainerState_CLOSED); err != nil {
 		return err
 	}

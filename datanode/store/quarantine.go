@@ -27,6 +27,7 @@ func writeQuarantine(d *disk, id LogID, since map[uint64]int64) error {
 	}
 	le := binary.LittleEndian
 	b := make([]byte, quarantineHeader, quarantineHeader+quarantineRow*len(since))
+	// The file has a preamble of 16 bytes, the container's id, and then the id and the Unix time of each block.
 	le.PutUint64(b[16:], id.Container)
 	for _, local := range slices.Sorted(maps.Keys(since)) {
 		b = le.AppendUint64(b, local)
@@ -42,6 +43,8 @@ func readQuarantine(d *disk, id LogID) (map[uint64]int64, error) {
 		return nil, err
 	}
 	le := binary.LittleEndian
+	// The file has a preamble of 16 bytes, the container's id, and then 8 bytes each for the id and the time of a
+	// block.
 	hasWholeRows := len(b) >= quarantineHeader && (len(b)-quarantineHeader)%quarantineRow == 0
 	isIntact := hasWholeRows && quarantinePreamble.Check(b) == nil
 	if !isIntact || le.Uint64(b[16:]) != id.Container {
@@ -64,7 +67,7 @@ func (c *container) loadQuarantine() error {
 		return nil
 	}
 	if err == nil {
-		err = c.pin(slices.Collect(maps.Keys(since))...)
+		err = c.pinRows(slices.Collect(maps.Keys(since))...)
 	}
 	if err == nil {
 		c.index.quarantine(since)
@@ -84,7 +87,8 @@ func (c *container) setQuarantine(ctx context.Context, since map[uint64]int64) e
 	if same {
 		return nil
 	}
-	if err := c.pin(slices.Collect(maps.Keys(since))...); err != nil {
+	// The index needs the rows of these blocks in memory, to take them out of its totals.
+	if err := c.pinRows(slices.Collect(maps.Keys(since))...); err != nil {
 		return err
 	}
 	if !c.isNewLog() { // a new log gets the file when it is complete
@@ -95,7 +99,7 @@ func (c *container) setQuarantine(ctx context.Context, since map[uint64]int64) e
 	c.mu.Lock()
 	c.index.quarantine(since)
 	c.mu.Unlock()
-	c.stateChanged()
+	c.reportSoon()
 	return nil
 }
 
@@ -112,11 +116,10 @@ func (c *container) quarantine() map[uint64]int64 {
 // KeepQuarantine sets whether blocks stay in quarantine when their time is over.
 func (s *Set) KeepQuarantine(keep bool) { s.keepQuarantine.Store(keep) }
 
-// expireQuarantine deletes the blocks that have been in quarantine for Options.Quarantine.
-// It does not ask om again. A block is put here only after a single linearizable response
-// said that the container is fenced and the block unknown (datanode.TestReconcileInPlace).
-// A fence is never lifted, and in a fenced container no object can claim an unknown block
-// (state.TestAFencedContainerTakesNoNewBlocks), so om still does not know it.
+// expireQuarantine deletes the blocks that have been in quarantine for Options.Quarantine. It need not ask om again. A
+// block enters the quarantine only if one linearizable response has said that om does not know it, and that its
+// container is fenced (datanode.TestReconcileInPlace). The fence means that no object can ever claim such a block
+// (state.TestAFencedContainerTakesNoNewBlocks).
 func (s *Set) expireQuarantine(ctx context.Context, c *container, now time.Time) error {
 	c.mu.RLock()
 	var due []uint64
@@ -127,12 +130,13 @@ func (s *Set) expireQuarantine(ctx context.Context, c *container, now time.Time)
 		}
 	}
 	c.mu.RUnlock()
-	mayDelete := isWritable && !s.keepQuarantine.Load()
+	mayDelete := isWritable && !s.keepQuarantine.Load() // set while om has stopped all deletions
 	if len(due) == 0 || !mayDelete {
 		return nil
 	}
 	slices.Sort(due)
 	s.opt.Log.Info().Uint64("container", c.id).Int("blocks", len(due)).
 		Msg("removing blocks whose quarantine has expired")
-	return s.deleteIn(ctx, c.name, due) // the file may still list them: deleted ones are ignored
+	// The .quar file is not rewritten, because a start ignores the deleted blocks in it.
+	return s.deleteIn(ctx, c.name, due)
 }

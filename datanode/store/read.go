@@ -29,7 +29,7 @@ type Response struct {
 // Read answers a read request: see client.Blocks. It returns soon after ctx ends, even if the
 // disk hangs. mem is memory for the payload, and may be empty.
 func (s *Set) Read(ctx context.Context, req *dnpb.ReadRequest, mem []byte) (r Response, err error) {
-	// Most reads come from the page cache, so the first try does without the timer of attempt.
+	// Most reads come from the page cache, and need no timer. Only one that must wait is repeated with a time limit.
 	if r, err = s.read(ctx, req, mem, withoutWaiting); err != errMustWait {
 		return r, err
 	}
@@ -57,12 +57,14 @@ func (s *Set) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte, mayWa
 			return Response{}, err
 		}
 		switch {
-		case req.GetThrottled(): // a check of the store is no client, and makes its own pauses
-		case !req.GetBackground():
+		case req.GetThrottled(): // a check of the store, which pauses for clients by itself
+		case !req.GetBackground(): // a client, for which background work will pause
 			c.noteClient()
-		case !mayWait: // only before the first try, so that the pause is not taken for a disk that hangs
+		// A background read pauses for clients. It does so on its first try (the one without mayWait), because the
+		// second try has a time limit, under which the pause would look like a disk that hangs.
+		case !mayWait:
 			c.prefetchRun(ctx, req)
-			if err := c.disk.giveWay(ctx); err != nil {
+			if err := c.disk.yieldToClients(ctx); err != nil {
 				return Response{}, err
 			}
 		}
@@ -73,8 +75,9 @@ func (s *Set) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte, mayWa
 	}
 }
 
-// read first tries the page cache. That does not wait for these bytes, so it needs no goroutine of
-// its own, and can use the caller's memory. See monitoredFile.ReadCached for disks that hang.
+// read answers a request from the page cache if it can, and otherwise from the disk. Only a cached read uses the
+// caller's memory mem, because a read from a hanging disk may go on after the call has returned. Without mayWait, read
+// returns errMustWait instead of waiting for the disk or for a buffer.
 func (c *container) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte, mayWait bool) (Response, error) {
 	r, err := c.lookupForRead(ctx, req, mayWait)
 	if err != nil {
@@ -105,6 +108,7 @@ func (c *container) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte,
 		return Response{}, err
 	}
 	response := newResponse(req, m, from, to, buf)
+	// A caller that throttles itself needs to know whether there are clients to pause for.
 	response.DiskHasClients = req.GetThrottled() && c.disk.hasClients()
 	return response, nil
 }
@@ -155,14 +159,14 @@ func (c *container) readFromDisk(ctx context.Context, req *dnpb.ReadRequest, r r
 		return err
 	})
 	span.End(err)
-	if err != nil { // the disk may still write m
+	if err != nil { // after a timeout the function above may still be running, so m must not be read
 		return nil, format.Manifest{}, err
 	}
 	return buf, m, nil
 }
 
-// readBlock fills buf with the block's bytes from offset from on. The error is vfs.ErrNotCached if
-// file is cached and does not have them.
+// readBlock fills buf with the block's bytes from offset from on, and returns its manifest. If file reads only from the
+// page cache, and the bytes are not there, the error is vfs.ErrNotCached.
 func (c *container) readBlock(file io.ReaderAt, r row, from uint64, buf []byte) (m format.Manifest, err error) {
 	defer func() {
 		if p := recover(); p != nil { // as in an RPC handler, only the call fails
@@ -177,8 +181,8 @@ func (c *container) readBlock(file io.ReaderAt, r row, from uint64, buf []byte) 
 	if err == vfs.ErrNotCached {
 		return m, err
 	}
-	// A deletion removes the row before the bytes, so a row that is still there proves that
-	// the bytes were valid.
+	// The block may have been deleted and erased during the read, so it is looked up again before the result is judged.
+	// A deletion removes the row before the bytes, so a row that is still there rules that out.
 	if _, err := c.lookup(r.local, sourceOf(file)); err != nil {
 		return m, err
 	}
@@ -258,9 +262,9 @@ func (c *container) rememberedManifest(file io.ReaderAt, r row) (format.Manifest
 	})
 }
 
-// manifest returns the result of read, and remembers it for a block of several units. It is stored behind the
-// block. If it were read for each chunk, the kernel would not see that the file is read in order. It would read
-// ahead less, and into small pages, from which later reads are slower too.
+// manifest returns the manifest of a block from the disk's cache, or else from read. Only blocks of several units are
+// cached. Their manifest lies behind their bytes, so reading it for each chunk would hide from the kernel that the file
+// is read in order, and the kernel would read ahead much less.
 func (d *disk) manifest(key manifestKey, length uint64, read func() (format.Manifest, error)) (format.Manifest, error) {
 	if length <= format.Unit {
 		return read()
@@ -273,7 +277,7 @@ func (d *disk) manifest(key manifestKey, length uint64, read func() (format.Mani
 		}
 		d.manifests.Add(key, m)
 	}
-	m.Sums = slices.Clone(m.Sums) // they go to the caller
+	m.Sums = slices.Clone(m.Sums) // the caller must not share memory with the cache
 	return m, nil
 }
 
@@ -301,7 +305,8 @@ func readPieces(file io.ReaderAt, pieces []format.Piece, from uint64, buf []byte
 	return nil
 }
 
-// readError turns a read error into one for the caller.
+// readError gives the error of a read its code: ChecksumMismatch if the stored bytes are invalid or cut short, and
+// DiskFailed otherwise. For a file that was closed meanwhile, it returns the reason for that.
 func (c *container) readError(err error) error {
 	if errors.Is(err, fs.ErrClosed) {
 		return c.closedError()
@@ -326,8 +331,8 @@ func (c *container) closedError() error {
 	return ozerr.New(ozerr.ContainerNotFound, "container %d was removed", c.id)
 }
 
-// isClosed reports whether err is a result of closedError, and so says nothing about the stored bytes.
-func isClosed(err error) bool {
+// isFileClosed reports whether err is a result of closedError, and so says nothing about the stored bytes.
+func isFileClosed(err error) bool {
 	return errors.Is(err, errReplaced) || errors.Is(err, errStopping) || errors.Is(err, ozerr.ContainerNotFound)
 }
 
@@ -336,7 +341,7 @@ func isClosed(err error) bool {
 // the others.
 func (c *container) reportBad(local uint64, err error) error {
 	err = c.readError(err)
-	if !isClosed(err) {
+	if !isFileClosed(err) {
 		c.opt.reportBadBlock(c.id, local, err)
 	}
 	return err

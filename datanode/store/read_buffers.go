@@ -78,7 +78,7 @@ func (d *disk) fill(ctx context.Context, pool *buffers, n int, read func(data []
 	if err != nil {
 		return nil, err
 	}
-	buf.users.Add(1) // the disk, beside the caller
+	buf.users.Add(1) // both the caller and the goroutine below must release the buffer
 	err = d.do(ctx, func() error {
 		defer buf.release()
 		return read(buf.bytes[:n])

@@ -32,15 +32,17 @@ type Repair struct {
 func (s *Set) Repair(ctx context.Context, id LogID, throttle func(context.Context, int) error) (*Repair, error) {
 	old, err := s.find(id)
 	if err != nil {
+		// If the log was not found, it is created. Any other error is passed on.
 		return s.repairMissing(ctx, id, err, throttle)
 	}
+	// This only locks the old log and prepares r. Nothing is written yet, so r.to can still change.
 	r, err := s.repairInPlace(ctx, old, throttle)
 	if err != nil || old.healthy() {
 		return r, err
 	}
 	// An unhealthy log never becomes healthy again, so the blocks go to a new one.
 	if r.to, err = s.startReplacement(ctx, old); err != nil {
-		old.endRepair()
+		old.unlockRebuild()
 		return nil, err
 	}
 	return r, nil
@@ -52,18 +54,20 @@ func (s *Set) RepairDamagedInPlace(ctx context.Context, id LogID,
 	throttle func(context.Context, int) error) (*Repair, error) {
 	old, err := s.find(id)
 	isDamaged := err == nil && !old.healthy()
-	if isDamaged && old.disk.usable() == nil {
+	if isDamaged && old.disk.isolationErr() == nil {
 		return s.repairInPlace(ctx, old, throttle)
 	}
 	return nil, nil
 }
 
+// repairInPlace locks old against other repairs and compactions, and returns a Repair that appends to old itself.
 func (s *Set) repairInPlace(ctx context.Context, old *container,
 	throttle func(context.Context, int) error) (*Repair, error) {
-	if err := old.startRepair(); err != nil {
+	if err := old.tryLockRebuild(); err != nil {
 		return nil, err
 	}
 	r := &Repair{s: s, old: old, to: old, throttle: throttle, quarantine: old.quarantine()}
+	// Blocks that bad sectors have hidden from the index may be readable by now.
 	if err := old.recoverRows(ctx); err != nil {
 		s.opt.Log.Warn().Err(err).Uint64("container", old.id).Msg("repairing a log that could not be read again")
 		r.mayLackRows = true
@@ -79,12 +83,14 @@ func (s *Set) startReplacement(ctx context.Context, old *container) (*container,
 	writable := old.state.isWritable()
 	old.mu.RUnlock()
 	d, err := s.pickDisk()
-	if errors.Is(err, ozerr.DiskFull) && old.disk.usable() == nil {
+	// If all disks are full, the reserve of the old log's own disk may still hold the copy.
+	if errors.Is(err, ozerr.DiskFull) && old.disk.isolationErr() == nil {
 		d = old.disk
 		err = nil
 	}
 	isSameDisk := err == nil && d == old.disk
-	if isSameDisk && writable { // an unwritable log still counts the blocks that om has freed
+	// An unwritable log could not record its deletions, so the check would overestimate the size of its copy.
+	if isSameDisk && writable {
 		err = old.checkSpaceForRewrite()
 	}
 	if err != nil {
@@ -92,16 +98,17 @@ func (s *Set) startReplacement(ctx context.Context, old *container) (*container,
 	}
 	to, err := s.startRewrite(ctx, old.name, s.nextBorn(old), d)
 	if err == nil && isSameDisk {
-		to.mayBorrow = size + copyStep
+		to.borrowLimit = size + copyStep
 	}
 	return to, err
 }
 
-// repairMissing starts to create a replica if err is ContainerNotFound. Otherwise it returns err.
-func (s *Set) repairMissing(ctx context.Context, id LogID, err error,
+// repairMissing handles findErr, the failure to find a log. If the log does not exist, it starts a repair that creates
+// the log. Any other error is returned as it is.
+func (s *Set) repairMissing(ctx context.Context, id LogID, findErr error,
 	throttle func(context.Context, int) error) (*Repair, error) {
-	if ozerr.CodeOf(err) != ozerr.ContainerNotFound {
-		return nil, err
+	if ozerr.CodeOf(findErr) != ozerr.ContainerNotFound {
+		return nil, findErr
 	}
 	release, err := s.lockID(ctx, id.Container)
 	if err != nil {
@@ -129,8 +136,8 @@ func errBusy(id uint64) error {
 	return ozerr.New(ozerr.Unavailable, "container %d is being repaired or compacted already", id)
 }
 
-// startRepair takes rebuildLock, or fails if it is taken.
-func (c *container) startRepair() error {
+// tryLockRebuild takes rebuildLock, or fails if it is taken.
+func (c *container) tryLockRebuild() error {
 	select {
 	case c.rebuildLock <- struct{}{}:
 		return nil
@@ -139,7 +146,7 @@ func (c *container) startRepair() error {
 	}
 }
 
-func (c *container) endRepair() { <-c.rebuildLock }
+func (c *container) unlockRebuild() { <-c.rebuildLock }
 
 // WritesNewLog reports whether the old log is replaced: then every block must be passed to Keep or
 // Put.
@@ -160,7 +167,7 @@ func (r *Repair) LeavesFailedDisk() bool {
 }
 
 func (c *container) leavesFailedDisk(target *disk) bool {
-	return c.disk != target && c.disk.usable() != nil
+	return c.disk != target && c.disk.isolationErr() != nil
 }
 
 // mayLeaveWithoutIndex reports whether waiting for the index is useless for a new log on the disk target: the start
@@ -209,8 +216,9 @@ func (r *Repair) Keep(ctx context.Context, local uint64) error {
 	return r.keep(ctx, local, r.old.readVerified)
 }
 
-// KeepDamaged copies a block to the new log as it is, with its good and its bad units. The error is ChecksumMismatch if
-// the current replica cannot find any of them. A repair in place only looks for the units.
+// KeepDamaged copies a block to the new log as it is, with its good and its bad units. A repair in place has nothing to
+// copy, and only checks that the block's manifest, which locates the units, is readable. The error is ChecksumMismatch
+// if the units cannot be located.
 func (r *Repair) KeepDamaged(ctx context.Context, local uint64) error {
 	if r.WritesNewLog() {
 		return r.keep(ctx, local, r.old.readRemains)
@@ -305,6 +313,8 @@ func (r *Repair) Finish(ctx context.Context) error {
 	return r.to.disk.do(ctx, func() error { return r.finish(ctx) })
 }
 
+// finish makes the repair durable. Then a new log takes the place of the old one, or a log that was repaired in place
+// frees the bytes of its replaced blocks. r.fail aborts the repair.
 func (r *Repair) finish(ctx context.Context) error {
 	if err := r.to.syncTo(ctx, r.to.logEnd()); err != nil {
 		return r.fail(err)
@@ -331,8 +341,8 @@ func (r *Repair) fail(err error) error {
 // Abort ends the repair without Finish. Changes made in place remain; a new log is removed. On a disk that
 // hangs it stays until the next start, and the next repair uses another disk.
 func (r *Repair) Abort() {
-	hasUnfinishedLog := r.WritesNewLog() && r.to.isNewLog()
-	if hasUnfinishedLog && r.to.disk.responds() == nil {
+	hasUnfinishedLog := r.WritesNewLog() && r.to.isNewLog() // false once the new log is installed
+	if hasUnfinishedLog && r.to.disk.hangErr() == nil {
 		if err := r.to.disk.do(context.Background(), func() error { return r.s.discardRewrite(r.to) }); err != nil {
 			r.s.opt.Log.Warn().Err(err).Uint64("container", r.to.id).Msg("removing an unfinished log")
 		}
@@ -347,10 +357,10 @@ func (r *Repair) Abort() {
 
 // release lets the next repair or compaction begin.
 func (r *Repair) release() {
-	if r.WritesNewLog() && r.to.mayBorrow > 0 {
+	if r.WritesNewLog() && r.to.borrowLimit > 0 {
 		r.to.disk.borrowed.Store(0)
 	}
 	if r.old != nil {
-		r.old.endRepair()
+		r.old.unlockRebuild()
 	}
 }

@@ -7,8 +7,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
-// Reports describes the replicas and shards that changed after since, which is an earlier now, or 0. full
-// reports whether out contains all of them, as after a removal.
+// Reports describes the replicas and shards that have changed since an earlier call. now is a counter of changes, which
+// the caller passes as since next time; 0 asks for all logs. full reports that out has all logs. That is also the case
+// after a removal, which shows only by the absence of the log.
 func (s *Set) Reports(since uint64) (out []*dnpb.ContainerReport, now uint64, full bool) {
 	now = s.clock.Load() // read first, so that concurrent changes are reported again
 	s.mu.RLock()
@@ -32,17 +33,17 @@ func (c *container) report() *dnpb.ContainerReport {
 		Content: c.index.content, DiskBytes: uint64(c.allocated), Quarantined: uint64(len(c.index.quarantined)),
 		DeadBytes: uint64(c.deadSize()),
 	}
-	if c.disk.usable() != nil {
+	if c.disk.isolationErr() != nil {
 		r.State = dnpb.ContainerState_UNHEALTHY
 	}
 	return r
 }
 
-// markChanged includes the container in the next report.
-func (c *container) markChanged() { c.changed.Store(c.clock.Add(1)) }
+// markForReport includes the container in the next report.
+func (c *container) markForReport() { c.changed.Store(c.clock.Add(1)) }
 
-func (c *container) stateChanged() {
-	c.markChanged()
+func (c *container) reportSoon() {
+	c.markForReport()
 	c.opt.OnChange()
 }
 
@@ -56,10 +57,10 @@ func (c *container) measureSize() {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.measuredEnd = end
+	c.measuredEnd = end // usedBytes adds what is appended behind this offset
 	if c.allocated != n {
 		c.allocated = n
-		c.markChanged()
+		c.markForReport()
 	}
 }
 
@@ -110,11 +111,11 @@ func (d *disk) report(used uint64) *dnpb.Disk {
 		r.Remaining = 0
 		r.Reason = dnpb.NoInodes
 	}
-	if err != nil && err != errOldUsage {
+	if err != nil && err != errOldUsage { // with errOldUsage, the disk is only slow and the last values count
 		r.Remaining = 0 // not isolated yet, but not usable now
 		r.Reason = err.Error()
 	}
-	if err := d.usable(); err != nil {
+	if err := d.isolationErr(); err != nil {
 		r.Failed = true
 		r.Remaining = 0
 		r.Reason = err.Error()

@@ -16,6 +16,7 @@ import (
 
 // startRewrite creates a new log for container id on d. Clients do not find the returned
 // container until install.
+// born is the time of creation in Unix milliseconds, by which a start tells the later of two logs.
 func (s *Set) startRewrite(ctx context.Context, id LogID, born uint64, d *disk) (*container, error) {
 	h := id.header()
 	h.State = uint32(dnpb.ContainerState_CLOSED)
@@ -23,7 +24,7 @@ func (s *Set) startRewrite(ctx context.Context, id LogID, born uint64, d *disk) 
 	var c *container
 	err := d.do(ctx, func() (err error) {
 		if c, err = s.createLog(d, ".new", h); err == nil {
-			c.state.role = roleBuilding // its first role: nobody else knows c yet
+			c.state.role = roleBuilding // needs no lock, because nobody else knows c yet
 		}
 		return err
 	})
@@ -90,20 +91,23 @@ func (s *Set) install(ctx context.Context, c, old *container) error {
 		return err
 	}
 	if old != nil {
+		// While the old log is retiring, the loss of its file is not taken for the work of another program.
 		old.transition(eventBeginRetire)
-		defer old.transition(eventAbortRetire) // no effect once the log is stopped
+		defer old.transition(eventAbortRetire) // has an effect only if the rename fails
 	}
 	failpoint.Hit("dn/before-swap")
 	if err := c.disk.FS.Rename(fileName(c.disk, c.name, ".new"), fileName(c.disk, c.name, ".log")); err != nil {
 		return ozerr.Wrap(diskCode(err), err, "naming the new log of container %d", c.id)
 	}
 	c.transition(eventInstall)
+	// There is no way back now. removeReplaced also makes the rename durable, and its error is handled below.
 	err = s.removeReplaced(c, old)
 	s.register(c)
 	if old != nil { // before the checkpoint replaces the file from which old reads its index
 		s.retire(old, errReplaced)
 	}
-	if err != nil { // after a power loss either log may be there, so no deletion would be durable
+	// If the rename is not durable, a power loss may bring the old log back. So c must not acknowledge any deletion.
+	if err != nil {
 		err = c.fail(err)
 	} else {
 		failpoint.Hit("dn/after-swap")
@@ -113,12 +117,13 @@ func (s *Set) install(ctx context.Context, c, old *container) error {
 		c.punchDead() // the blocks that were deleted during the rewrite
 	}
 	c.measureSize()
-	c.stateChanged()
+	c.reportSoon()
 	return err
 }
 
 // checkCurrent returns an error if the container was removed or replaced since the rewrite
 // began.
+// c is the new log, and old the log that it is to replace, or nil.
 func (s *Set) checkCurrent(c, old *container) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -132,8 +137,8 @@ func (s *Set) checkCurrent(c, old *container) error {
 	return nil
 }
 
-// finishLog completes the new log: with all deletions that old knows, the quarantine file,
-// everything durable and marked. The caller holds appendLock of both.
+// finishLog prepares the new log c to replace old, which may be nil. It copies the deletions of old, writes the
+// quarantine file, and syncs c. The caller holds appendLock of both.
 func (s *Set) finishLog(ctx context.Context, c, old *container) error {
 	if old != nil {
 		if err := c.copyDeletions(ctx, old); err != nil {
@@ -149,35 +154,39 @@ func (s *Set) finishLog(ctx context.Context, c, old *container) error {
 	return c.syncAll(ctx)
 }
 
-// copyDeletions adds the deletions that old knows and c does not. The caller holds appendLock of both.
+// copyDeletions records in the new log c the deletions that old knows, so that no late write or repair can bring those
+// blocks back. The caller holds appendLock of both.
 //
-// Invariant: a compaction forgets a deleted block only if nothing can store the block again. The header of the new log
-// refuses writes, and after the fence a repair copies no block that om no longer lists.
+// Invariant: a compaction forgets a deleted block only if nothing can store the block again.
 func (c *container) copyDeletions(ctx context.Context, old *container) error {
 	gone, err := old.deletedRows(ctx, c.disk)
 	if err != nil {
 		return err
 	}
-	if c.fenced.Load() { // only the blocks that were copied before their deletion still need a record
+	// Once om has fenced the container, nothing can store a deleted block again: the new log is closed to writes, and
+	// repairs copy only what om lists. So only blocks that were copied to c before their deletion need a record.
+	if c.fenced.Load() {
 		gone = slices.DeleteFunc(gone, func(r row) bool { return c.isGone(r.local) })
 	}
 	rows, err := c.deleteLocked(localsOf(gone))
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	// The bytes of the blocks that were copied in vain are punched later.
 	for _, r := range rows {
 		c.dead = append(c.dead, deadRange{row: r, until: c.end})
 	}
 	return err
 }
 
-// deletedRows returns the rows of the deleted blocks, for a new log on the disk target. An unread log, or one on a
-// failed disk, must be replaceable. The rows in memory are enough then: they have all deletions since the failure.
+// deletedRows returns the rows of the deleted blocks, for a new log on the disk target.
 func (c *container) deletedRows(ctx context.Context, target *disk) ([]row, error) {
 	rows, err := c.selectRows(ctx, 0, math.MaxUint64, math.MaxInt, row.deleted)
 	isIndexUnreadable := err != nil && ctx.Err() == nil
 	if !isIndexUnreadable || !c.mayLeaveWithoutIndex(target) {
 		return rows, err
 	}
+	// The start could not read this log, or its disk has failed. It must be replaceable without its index, so the rows
+	// in memory have to do. They include all deletions since the failure.
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return slices.DeleteFunc(slices.Clone(c.index.rows), row.exists), nil
@@ -187,6 +196,7 @@ func (c *container) deletedRows(ctx context.Context, target *disk) ([]row, error
 // unhealthy, that the container was removed, and the old log itself if it is on another
 // disk.
 func (s *Set) removeReplaced(c, old *container) error {
+	// The rename of the new log must be durable before anything is removed.
 	if err := c.disk.FS.SyncDir(c.disk.containersDir()); err != nil {
 		return err
 	}
@@ -194,7 +204,7 @@ func (s *Set) removeReplaced(c, old *container) error {
 		return err
 	}
 	if old != nil && old.disk != c.disk {
-		// The younger log wins if this one comes back.
+		// A failure does no harm: a start that finds both logs prefers the new one.
 		if err := removeFiles(old.disk, old.name, replicaFiles...); err != nil {
 			s.opt.Log.Warn().Err(err).Uint64("container", c.id).Str("dir", old.disk.Dir).
 				Msg("the replaced log could not be removed")

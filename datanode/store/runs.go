@@ -19,9 +19,12 @@ const runBytes = 8 << 20
 // Invariant: pending.run follows pending.pieces, and is empty before a commit or a truncation is looked at. Its bytes
 // count as used space of the disk, so that they find space. Only the holder of appendLock uses it.
 
-// joinsRun reports whether the chunk of a request should wait in the run of its block.
+// joinsRun reports whether the chunk of a request should wait in memory, to be appended together with the next chunks
+// of its block p. Such a run keeps concurrent blocks from being finely interleaved, which would cost their readers
+// seeks.
 func (c *container) joinsRun(p *pending, in *incoming) bool {
 	n := len(in.data)
+	// A commit must reach the disk now, and the memory for the runs of a disk is limited.
 	if in.commit || c.disk.inRuns.Load()+int64(n) > c.disk.runMemory {
 		return false
 	}
@@ -33,7 +36,8 @@ func (c *container) joinsRun(p *pending, in *incoming) bool {
 	// Without another unfinished block, the chunks follow each other in the log anyway.
 	for _, other := range c.pending {
 		if other != p && other.commit == nil {
-			return int64(n) < min(runBytes, c.disk.window.Load()) // a long run would block a slow disk
+			// The window is what the disk syncs in about a second. A longer run would block a slow disk.
+			return int64(n) < min(runBytes, c.disk.window.Load())
 		}
 	}
 	return false
@@ -50,7 +54,7 @@ func (d *disk) hold(r record) *record {
 	return held
 }
 
-// writeRun appends the run of a block to the log.
+// writeRun appends the chunks of a block that wait in memory (its run) to the log, and frees them one by one.
 func (c *container) writeRun(p *pending) error {
 	for len(p.run) > 0 {
 		r := p.run[0]
@@ -73,8 +77,8 @@ func (c *container) freeRun(p *pending, n int) {
 	p.run = slices.Delete(p.run, 0, n)
 }
 
-// rangesOf returns the ranges of the log that hold the runBytes of a block from the offset from on. Pieces that are
-// less than a unit apart are joined, so bytes that were written as a run give a single range.
+// rangesOf returns the ranges of the log that hold the bytes [from, from+runBytes) of the block with these pieces.
+// Pieces that are less than a unit apart in the log are joined, so chunks that were appended together give one range.
 func rangesOf(pieces []format.Piece, from int64) (ranges []format.Piece) {
 	end := int64(0) // of the piece, in the block
 	for _, p := range pieces {
@@ -102,6 +106,7 @@ const longTurn = 100 * time.Millisecond
 // takeTurn waits until no other large block is being copied to the disk. A copy takes a turn for each runBytes, so that
 // neither this disk nor its source has to seek within them.
 func (d *disk) takeTurn(ctx context.Context) (end func()) {
+	// No turn is taken if runs are switched off, or if ctx has ended.
 	if d.runMemory == 0 || d.copyTurn.LockContext(ctx) != nil {
 		return func() {}
 	}

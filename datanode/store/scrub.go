@@ -144,7 +144,7 @@ func (x *Scrubber) Pass(ctx context.Context) error {
 			st.Finished = x.s.opt.Now()
 		})
 	}
-	if x.disk.responds() != nil {
+	if x.disk.hangErr() != nil {
 		return err
 	}
 	// The position is saved even if ctx has ended, so that the pass continues after a restart.
@@ -168,9 +168,10 @@ func (x *Scrubber) pass(ctx context.Context) error {
 		if c.disk != x.disk || c.id < from.Container {
 			continue
 		}
-		if err := x.disk.usable(); err != nil {
+		if err := x.disk.isolationErr(); err != nil {
 			return err
 		}
+		// The open file would read well even if another program had deleted it.
 		if err := x.verifyName(ctx, c); err != nil {
 			return err
 		}
@@ -187,12 +188,13 @@ func (x *Scrubber) pass(ctx context.Context) error {
 
 // verifyName checks that the open log, which the scrubber reads, is still the file on the disk.
 func (x *Scrubber) verifyName(ctx context.Context, c *container) error {
-	if c.checkName() != nil {
-		return x.s.markDeleted(ctx, x.disk)
+	if c.checkFileExists() != nil {
+		return x.s.markLostLogs(ctx, x.disk)
 	}
 	return nil
 }
 
+// save writes the progress to the disk with a checksum, so that the pass can continue after a restart.
 func (x *Scrubber) save() error {
 	st, err := json.Marshal(x.State())
 	if err != nil {
@@ -213,10 +215,10 @@ func (x *Scrubber) save() error {
 // Invariant: a block counts as verified only if walk has found all its records intact, or verifyBlock has judged it.
 func (x *Scrubber) verifyContainer(ctx context.Context, c *container, after int64) error {
 	rows, err := c.selectRows(ctx, 0, math.MaxUint64, math.MaxInt, func(r row) bool { return r.off() > after })
-	if isClosed(err) {
+	if isFileClosed(err) {
 		return nil
-	} else if errors.Is(err, ozerr.DiskFailed) && x.disk.responds() == nil {
-		c.markDamaged(err)
+	} else if errors.Is(err, ozerr.DiskFailed) && x.disk.hangErr() == nil {
+		c.markDamaged(err) // only this index is unreadable, so the pass goes on with the next container
 		return nil
 	} else if err != nil {
 		return err
@@ -227,6 +229,8 @@ func (x *Scrubber) verifyContainer(ctx context.Context, c *container, after int6
 	durable := c.durable
 	c.mu.RUnlock()
 	_ = c.file.DropCache(0, durable) // verify what is on the disk, not in memory; a hint
+	// The walk reads all records in order, and only raises suspicions. After w.through, w.last should be the record
+	// that has committed r. If anything is amiss, verifyBlock reads the block again through the index, and decides.
 	w := &walk{x: x, c: c, after: after, off: format.FileHeaderSize, suspect: map[uint64]bool{}}
 	for _, r := range rows {
 		failpoint.Hit("dn/scrub-mid")
@@ -244,6 +248,7 @@ func (x *Scrubber) verifyContainer(ctx context.Context, c *container, after int6
 			return err
 		}
 	}
+	// The records behind the last block, such as deletions, must be readable too.
 	if err := w.through(ctx, durable-1); err != nil {
 		return err
 	}
@@ -269,28 +274,30 @@ func (x *Scrubber) advance(c *container, r row) error {
 // verifyBlock verifies one block. It reads a bad one again before it reports it.
 // gone reports that the whole log was removed or replaced.
 func (x *Scrubber) verifyBlock(ctx context.Context, c *container, r row) (gone bool, err error) {
+	// The throttle is charged once in advance, which covers a short last step, and then for each full step.
 	if err := x.throttle(ctx, int(min(copyStep, r.length))); err != nil {
 		return false, err
 	}
-	for again := false; ; again = true {
+	for isSecondRead := false; ; isSecondRead = true {
 		err := c.verify(ctx, r, x.buf, func(_ uint64, p []byte) error {
 			if len(p) < copyStep {
 				return nil // throttled above
 			}
 			return x.throttle(ctx, len(p))
 		})
+		// A failed read shows damage only if the index still points to the same bytes.
 		current, lookupErr := c.lookup(r.local, fromDisk)
 		isBad := errors.Is(err, ozerr.ChecksumMismatch) || errors.Is(err, ozerr.DiskFailed)
 		switch {
 		case err == nil:
 			return false, nil
-		case isClosed(err), isClosed(lookupErr):
+		case isFileClosed(err), isFileClosed(lookupErr):
 			return true, nil
 		case ctx.Err() != nil, !isBad:
 			return false, err // says nothing about the block
 		case errors.Is(lookupErr, ozerr.BlockNotFound), lookupErr == nil && current != r:
 			return false, nil // deleted or repaired in the meantime
-		case again:
+		case isSecondRead:
 			c.opt.reportBadBlock(c.id, r.local, err)
 			x.update(func(st *ScrubState) { st.Bad++ })
 			return false, nil
@@ -311,7 +318,8 @@ func (x *Scrubber) verifyFiles(ctx context.Context, c *container, broken bool) e
 	if ctx.Err() != nil {
 		return ozerr.Wrap(ozerr.Canceled, ctx.Err(), "verifying container %d", c.id)
 	}
-	if err != nil && !isClosed(c.readError(err)) {
+	// A log that was replaced or removed meanwhile has a closed file, which is no damage.
+	if err != nil && !isFileClosed(c.readError(err)) {
 		c.markDamaged(err)
 		return nil
 	}

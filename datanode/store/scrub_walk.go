@@ -21,10 +21,11 @@ type walk struct {
 	broken  bool            // the record at off is unreadable, so the walk has ended
 }
 
-// through reads the records that begin up to the offset end, with the payloads of live blocks.
+// through advances the walk over the records that begin up to the offset end, and checks the payloads of live blocks.
+// Damage is no error: an unreadable record ends the walk with w.broken, and a bad payload puts its block in w.suspect.
 func (w *walk) through(ctx context.Context, end int64) (err error) {
 	for ; !w.broken && w.off <= end; w.off = w.last.End(w.off) {
-		if err := cmp.Or(ctx.Err(), w.c.disk.giveWay(ctx)); err != nil {
+		if err := cmp.Or(ctx.Err(), w.c.disk.yieldToClients(ctx)); err != nil {
 			return err
 		}
 		if w.last, err = format.ReadRecord(w.c.file, w.c.salt, w.off); err != nil {
@@ -34,7 +35,7 @@ func (w *walk) through(ctx context.Context, end int64) (err error) {
 		r, known, err := w.c.rowOf(w.last.Local, fromDisk)
 		if err != nil {
 			w.suspect[w.last.Local] = true
-		} else if known && r.off() > w.after {
+		} else if known && r.off() > w.after { // neither deleted (offset 0), nor verified earlier in this pass
 			if err := w.checkPayload(ctx); err != nil {
 				return err
 			}
@@ -44,6 +45,7 @@ func (w *walk) through(ctx context.Context, end int64) (err error) {
 }
 
 // checkPayload compares the payload of the last record with its checksum.
+// If they differ, or the read fails, the block becomes a suspect. The only error is that of the throttle.
 func (w *walk) checkPayload(ctx context.Context) error {
 	sum := uint32(0)
 	at := w.last.PayloadAt(w.off)

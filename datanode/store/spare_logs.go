@@ -34,7 +34,9 @@ func preferred(a, b *container) bool {
 	if aIsHealthy := a.healthy(); aIsHealthy != b.healthy() {
 		return aIsHealthy
 	}
-	if a.isUnread() != b.isUnread() { // a repair protects only the log that is in use
+	// A log that the start could not read may be intact. It is preferred, because a repair takes care not to lose the
+	// blocks of the log in use, but does not look into a spare.
+	if a.isUnread() != b.isUnread() {
 		return a.isUnread()
 	}
 	if a.born != b.born {
@@ -43,15 +45,15 @@ func preferred(a, b *container) bool {
 	return a.index.blocks > b.index.blocks
 }
 
-// moveToSpare renames an unused log. If there is a spare already, both keep their names. So does an unread log,
-// which the next start may find to be the better one.
+// moveToSpare sets aside the unused log of a container that is on two disks: it renames the log to ID.aside, and
+// removes its other files.
 func (s *Set) moveToSpare(c *container) error {
-	if c.isUnread() {
+	if c.isUnread() { // this start could not read it, and the next one may find it to be the better log
 		return nil
 	}
 	s.addSpare(c.name, c.disk)
 	if f, err := c.disk.FS.Open(fileName(c.disk, c.name, ".aside")); err == nil {
-		return f.Close()
+		return f.Close() // an earlier spare must not be overwritten
 	}
 	if err := c.disk.FS.Rename(fileName(c.disk, c.name, ".log"), fileName(c.disk, c.name, ".aside")); err != nil {
 		return err
@@ -65,8 +67,8 @@ func (s *Set) addSpare(id LogID, d *disk) {
 	s.spares[id] = append(s.spares[id], d)
 }
 
-// restoreSpares uses spare logs whose container is not on any other disk, because that disk
-// has failed too.
+// restoreSpares puts a spare log back into use if the start has found no other log of its container, as when the disk
+// with the preferred log has failed.
 func (s *Set) restoreSpares() {
 	for id, disks := range s.spares {
 		if s.byID[id] != nil || s.gone[id] {

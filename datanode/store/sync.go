@@ -49,7 +49,9 @@ func (c *container) syncTo(ctx context.Context, off int64) error {
 	for {
 		c.mu.Lock()
 		if c.durable >= off {
-			c.publish() // a sync may have covered the caller's commit before it was in c.committing
+			// The sync loop makes committed blocks visible. But it has missed the caller's block if the sync ended
+			// between the append of the commit and its entry in c.committing.
+			c.publish()
 			c.mu.Unlock()
 			return nil
 		}
@@ -63,7 +65,7 @@ func (c *container) syncTo(ctx context.Context, off int64) error {
 		select {
 		case <-round:
 		case <-c.disk.hung:
-			return c.disk.responds()
+			return c.disk.hangErr()
 		case <-ctx.Done():
 			return ozerr.Wrap(ozerr.Timeout, ctx.Err(), "waiting for the disk of container %d", c.id)
 		}
@@ -119,11 +121,13 @@ func (c *container) syncLoop() {
 		c.mu.Lock()
 		if err == nil {
 			c.durable = target
+			// The window, which limits the unsynced bytes, shrinks after a slow sync and grows after a quick one.
 			c.disk.window.Store(adapt(c.disk.window.Load(), target-from, took))
-			n := c.publish()
-			c.opt.OnSync(took, n)
+			commits := c.publish()
+			c.opt.OnSync(took, commits)
 		}
 		c.wakeSyncWaiters()
+		// Older large writes leave the page cache once they are durable, so that the next ones can reuse the memory.
 		old := c.cached.evict(c.durable)
 		c.mu.Unlock()
 		c.dropCached(old)
@@ -136,15 +140,16 @@ func (c *container) wakeSyncWaiters() {
 	c.syncDone = make(chan struct{})
 }
 
-// sync makes the log durable from offset from, and returns up to where. It writes out the
-// bytes step by step, including those appended in the meantime.
+// sync makes the log durable from offset from, including what is appended meanwhile, and returns up to where. All but
+// the last step bytes are first written out one step at a time. A single long sync would show no progress, so a slow
+// disk would seem to hang.
 func (c *container) sync(from, step int64) (target int64, err error) {
 	for ; ; from += step {
 		target = c.logEnd()
 		if target-from <= step {
 			return target, c.syncFile()
 		}
-		_ = c.file.Writeback(from+step, step) // a hint that keeps the disk busy
+		_ = c.file.Writeback(from+step, step) // starts the next step already, to keep the disk busy
 		if err := c.file.WriteOut(from, step); err != nil {
 			return 0, err
 		}
@@ -157,8 +162,8 @@ func (c *container) publish() (n int) {
 	for n < len(c.committing) && c.committing[n].end <= c.durable {
 		cm := c.committing[n]
 		c.committing[n] = nil
-		if cm.repair {
-			if old, was := c.index.replace(cm.row); was {
+		if cm.repair { // a copy, which may replace a bad block whose bytes are then dead
+			if old, replaced := c.index.replace(cm.row); replaced {
 				c.dead = append(c.dead, deadRange{row: old, until: cm.end})
 			}
 		} else if p := c.pending[cm.row.local]; p != nil && p.commit == cm { // otherwise it was deleted meanwhile
@@ -172,13 +177,13 @@ func (c *container) publish() (n int) {
 		c.committing = nil // frees the array, which can have a slot for each block of a new log
 	}
 	if n > 0 {
-		c.markChanged()
+		c.markForReport()
 	}
 	return n
 }
 
-// waitForWindow waits until the next append fits the window. The caller holds appendLock,
-// so writers on a slow disk proceed in order.
+// waitForWindow waits if the log has as many unsynced bytes as the disk's window allows. That keeps each sync short.
+// The caller holds appendLock, so writers on a slow disk proceed in order.
 func (c *container) waitForWindow(ctx context.Context) error {
 	c.mu.RLock()
 	end := c.end
@@ -195,13 +200,14 @@ func (c *container) waitForWindow(ctx context.Context) error {
 // has little left to sync.
 func (c *container) startWriteback(ctx context.Context) {
 	c.mu.Lock()
-	from := c.flushed
+	from := c.writebackEnd
 	end := c.end
 	due := end-from >= writebackStep
 	if due {
-		c.flushed = end
+		c.writebackEnd = end
 	}
-	// A writeback only reaches the disk's cache. So a sync starts too, well before the window is full.
+	// A writeback only reaches the disk's cache. So a background sync starts too, well before the unsynced bytes reach
+	// the limit (the window) at which writers must wait.
 	if end-c.durable >= min(syncAfter, c.disk.window.Load()/2) {
 		c.requestSync(end)
 	}

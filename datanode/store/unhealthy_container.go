@@ -39,30 +39,33 @@ const (
 	noteSuspect = "suspect: " // blocks can be deleted
 )
 
-// writeReason writes the .bad file, which records for the next start and the operator why
-// the container is unhealthy. It ignores errors, because the disk may be broken.
+// writeReason announces that the container is unhealthy because of err: in the server's log, in the next heartbeat, and
+// in the .bad file, which keeps it unhealthy after a restart. kind is noteFailed or noteSuspect. A failure to write the
+// file is only logged, because the disk may be broken.
 func (c *container) writeReason(kind string, err error) {
 	if c.isNewLog() {
 		return // the file would be about the log that is being replaced
 	}
 	var werr error
-	if !errors.Is(err, errDeleted) && !c.isUnread() { // otherwise the next start may find a good log
+	// A log that was moved away, or that this start could not read, gets no file: the next start may find it intact.
+	if !errors.Is(err, errDeleted) && !c.isUnread() {
 		werr = vfs.WriteFile(c.disk.FS, fileName(c.disk, c.name, ".bad"), []byte(kind+err.Error()+"\n"))
 	}
 	c.opt.Log.Error().Err(err).AnErr("note", werr).Uint64("container", c.id).Msg("container is unhealthy")
-	c.stateChanged()
+	c.reportSoon()
 }
 
 // loadReason makes the container unhealthy again for the reason in its .bad file.
 func (c *container) loadReason() {
 	why, err := vfs.ReadFile(c.disk.FS, fileName(c.disk, c.name, ".bad"), 64<<10)
-	if err != nil { // nothing is written until a start can read the note
+	// An unreadable file is treated like the worse of the two reasons, a failed write.
+	if err != nil {
 		why = []byte(err.Error())
 	}
 	if strings.HasPrefix(string(why), noteSuspect) {
-		c.transition(eventDamage)
+		c.transition(eventDamage) // the log has lost bytes, but still takes deletions and repairs
 	} else {
-		c.transition(eventFail)
+		c.transition(eventFail) // the log takes no writes at all
 		c.writeErr = ozerr.New(ozerr.DiskFailed, "container %d is unhealthy since an earlier run: %s", c.id,
 			strings.TrimSpace(string(why)))
 	}

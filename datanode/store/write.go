@@ -17,6 +17,7 @@ import (
 func (s *Set) Write(ctx context.Context, req *dnpb.WriteRequest, data []byte) error {
 	s.writes.Add(1) // before admit, so that Drain waits for every request that it has not refused
 	defer s.writes.Add(-1)
+	// A probe stores nothing. It only asks whether a write would be admitted.
 	if err := s.admit(req); err != nil || req.GetProbe() {
 		return err
 	}
@@ -30,6 +31,8 @@ func (s *Set) Write(ctx context.Context, req *dnpb.WriteRequest, data []byte) er
 	})
 }
 
+// write passes a request to its container, which the first write creates. It begins again if a repair or a compaction
+// replaces the log meanwhile.
 func (s *Set) write(ctx context.Context, req *dnpb.WriteRequest, in *incoming) error {
 	for {
 		c, err := s.findResponding(logFor(req))
@@ -51,17 +54,17 @@ var errReplaced = ozerr.New(ozerr.Unavailable, "the container was rewritten")
 
 // incoming is a write request with a verified payload.
 type incoming struct {
-	local    uint64
-	offset   uint64
-	data     []byte
-	crc      uint32
-	sums     []uint32 // of data's units
-	commit   bool
-	truncate bool
-	length   uint64 // of the block, with commit
-	blockCRC uint32
-	waits    bool // see joinsRun
-	heals    bool // the bytes replace damaged ones of the same log
+	local      uint64
+	offset     uint64
+	data       []byte
+	crc        uint32
+	sums       []uint32 // of data's units
+	commit     bool
+	truncate   bool
+	length     uint64 // of the block, with commit
+	blockCRC   uint32
+	waitsInRun bool // see joinsRun
+	heals      bool // the bytes replace damaged ones of the same log
 }
 
 // parseWrite checks everything in a request that does not depend on the container.
@@ -95,16 +98,16 @@ func unitSums(data []byte) []uint32 { return crc32c.Units(nil, data, format.Unit
 
 // write carries out a request. With commit it returns when the block is durable.
 func (c *container) write(ctx context.Context, in *incoming) error {
-	c.noteClient()
-	during, span := tracing.Start(ctx, "disk write")
-	wait, err := c.appendChunk(during, in)
+	c.noteClient() // background work on this disk will pause
+	writeCtx, span := tracing.Start(ctx, "disk write")
+	syncEnd, err := c.appendChunk(writeCtx, in)
 	span.End(err)
 	if err != nil {
 		return err
 	}
-	if wait > 0 {
+	if syncEnd > 0 { // a commit, whose record ends at this offset
 		ctx, span := tracing.Start(ctx, "disk sync")
-		err := c.syncTo(ctx, wait)
+		err := c.syncTo(ctx, syncEnd)
 		span.End(err)
 		return err
 	}
@@ -114,7 +117,7 @@ func (c *container) write(ctx context.Context, in *incoming) error {
 
 // appendChunk checks the request against the state of the block and appends its bytes. It
 // returns up to where the caller must sync the log; 0 if there is nothing to wait for.
-func (c *container) appendChunk(ctx context.Context, in *incoming) (wait int64, err error) {
+func (c *container) appendChunk(ctx context.Context, in *incoming) (syncEnd int64, err error) {
 	if err := c.lockAppend(ctx); err != nil {
 		return 0, err
 	}
@@ -124,30 +127,31 @@ func (c *container) appendChunk(ctx context.Context, in *incoming) (wait int64, 
 	p := c.pending[in.local]
 	state := c.state
 	writeErr := c.writeErr
-	isStored := c.index.stored != nil
+	hasCheckpoint := c.index.stored != nil
 	c.mu.RUnlock()
-	if isStored { // a commit may be repeated after the container has closed
+	// The block's row may be only in the checkpoint, as when a commit is repeated after the container has closed.
+	if hasCheckpoint {
 		if old, known, err = c.awaitRow(ctx, in.local); err != nil {
 			return 0, err
 		}
 	}
 
 	switch {
-	case known:
+	case known: // committed or deleted; only a repetition of the same commit succeeds
 		return 0, in.compareCommitted(old)
 	case p != nil && p.commit != nil: // a repeated commit waits for the sync of the first one
 		return p.commit.end, in.compareCommitted(p.commit.row)
 	case !state.isWritable():
 		return 0, writeErr
-	case !state.acceptsChunk(p != nil):
+	case !state.acceptsChunk(p != nil): // a closing container takes only blocks that have begun
 		return 0, ozerr.New(ozerr.ContainerClosed, "container %d is %s", c.id, state.reported())
 	}
 	if p == nil {
 		p = &pending{local: in.local}
 	}
-	in.waits = c.joinsRun(p, in)
-	next, fresh, err := c.appendBlock(ctx, p, in)
-	if err != nil || !fresh {
+	in.waitsInRun = c.joinsRun(p, in)
+	next, changed, err := c.appendBlock(ctx, p, in)
+	if err != nil || !changed {
 		return 0, err
 	}
 	next.touched = new(c.opt.Now())
@@ -168,25 +172,27 @@ func (in *incoming) compareCommitted(r row) error {
 		r.crc)
 }
 
-// appendBlock appends the request's bytes to p, as soon as the window and the disk have space, and
-// commits the block if asked. It returns the new state of the block, and whether it has changed. The
-// caller holds appendLock.
-func (c *container) appendBlock(ctx context.Context, p *pending, in *incoming) (_ *pending, fresh bool, err error) {
+// appendBlock adds the request's chunk to the unfinished block p, and commits the block if asked. It first waits if the
+// log has too many unsynced bytes. It returns the new state of the block; changed is false for a repeated chunk without
+// a commit. The caller holds appendLock.
+func (c *container) appendBlock(ctx context.Context, p *pending, in *incoming) (_ *pending, changed bool, err error) {
 	if err := c.waitForWindow(ctx); err != nil {
 		return nil, false, err
 	}
-	if !in.waits {
+	// If this chunk goes to the log now, the earlier chunks that wait in memory (the run) must go first.
+	if !in.waitsInRun {
 		if err := c.writeRun(p); err != nil {
 			return nil, false, err
 		}
 	}
-	err = c.disk.reserve(int64(len(in.data))+format.RecordHeaderSize, c.workOf(p, in))
+	err = c.disk.takeSpace(int64(len(in.data))+format.RecordHeaderSize, c.workOf(p, in))
 	commitsOnFullDisk := len(in.data) == 0 && errors.Is(err, ozerr.DiskFull) // a begun block can still be committed
 	if err != nil && !commitsOnFullDisk {
 		return nil, false, err
 	}
+	// A truncation may bring new bytes for the end of the block. p then goes back to where these begin.
 	p, replaced := p.rewound(in)
-	repeat, err := p.checkNext(in)
+	repeat, err := p.checkNext(in) // repeat: the request brings no new bytes
 	if err != nil {
 		return nil, false, err
 	}
@@ -206,14 +212,15 @@ func (c *container) appendBlock(ctx context.Context, p *pending, in *incoming) (
 		recs = append(recs, record{format.NewWhole(in.local, len(in.data), in.crc, in.sums), in.data})
 	case !repeat:
 		r := record{format.NewData(in.local, in.offset, len(in.data), in.crc, in.sums), in.data}
-		if in.waits {
+		if in.waitsInRun {
 			next.run = append(next.run, c.disk.hold(r))
 			return next, true, nil
 		}
 		recs = append(recs, r)
-		next.pieces = append(next.pieces, format.Piece{Off: c.payloadOf(r), Length: uint32(len(in.data))})
+		next.pieces = append(next.pieces, format.Piece{Off: c.nextPayloadOffset(r), Length: uint32(len(in.data))})
 	}
 	if in.commit && !whole {
+		// The commit record lists the block's ranges in the log. What a truncation has cut off is punched later.
 		m.Pieces, next.excess = splitPieces(next.pieces, in.length)
 		next.excess = append(next.excess, replaced...)
 		recs = append(recs, record{Record: format.NewCommit(in.local, m)})
@@ -233,8 +240,8 @@ func (c *container) appendBlock(ctx context.Context, p *pending, in *incoming) (
 	return next, true, nil
 }
 
-// payloadOf returns the offset of the payload of the next record.
-func (c *container) payloadOf(r record) int64 {
+// nextPayloadOffset returns the offset of the payload of the next record.
+func (c *container) nextPayloadOffset(r record) int64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return r.PayloadAt(c.end)
@@ -242,26 +249,26 @@ func (c *container) payloadOf(r record) int64 {
 
 // setPending publishes the new state of a block to the sync loop. It returns up to where
 // the caller must sync the log.
-func (c *container) setPending(p *pending) (wait int64) {
+func (c *container) setPending(p *pending) (syncEnd int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.pending[p.local] = p
-	c.writerHeard = *p.touched
-	c.markChanged()
+	c.writerHeard = *p.touched // a planned stop waits for writers that were heard recently
+	c.markForReport()
 	if p.commit == nil {
 		return 0
 	}
 	c.committing = append(c.committing, p.commit)
-	if len(p.excess) > 0 {
+	if len(p.excess) > 0 { // bytes that a truncation has cut off, to be punched later
 		c.dead = append(c.dead, deadRange{pieces: p.excess, until: p.commit.end})
 		p.excess = nil
 	}
 	return p.commit.end
 }
 
-// rewound handles a truncation whose payload replaces the end of the block, as when the writer of a shard ends a block
-// at an earlier stripe, and sends the trailer in place of the last cells. It returns p without the replaced bytes, and
-// their ranges in the log. For any other request it returns p itself.
+// rewound handles a truncation whose payload replaces the end of the block. It returns p cut back to the offset of that
+// payload, and the ranges of the log that were cut off. For any other request it returns p itself. The writer of a
+// shard sends such a truncation when it has to end a block at an earlier stripe.
 func (p *pending) rewound(in *incoming) (*pending, []format.Piece) {
 	if !in.truncate || len(in.data) == 0 {
 		return p, nil
@@ -291,7 +298,7 @@ func (p *pending) checkNext(in *incoming) (repeat bool, err error) {
 		return true, nil // no bytes to add
 	case isAtLastChunk && equalsLastChunk:
 		return true, nil
-	case in.offset == p.length && p.length%format.Unit == 0:
+	case in.offset == p.length && p.length%format.Unit == 0: // the next chunk; only the last may end inside a unit
 		return false, nil
 	case in.offset == p.length:
 		return false, ozerr.New(ozerr.InvalidRequest, "block %d: the length of the chunk before offset %d is not a "+
@@ -306,8 +313,8 @@ func (p *pending) checkNext(in *incoming) (repeat bool, err error) {
 	return false, ozerr.New(ozerr.BlockConflict, "block %d has different bytes at offset %d", in.local, in.offset)
 }
 
-// withChunk returns a copy of p with the request's chunk, but without its piece. p itself
-// must not change, because the append may fail.
+// withChunk returns a copy of p whose length and checksums include the request's chunk, unless that is a repeat. The
+// caller adds the chunk's location in the log. p itself must not change, because the append may fail.
 func (p *pending) withChunk(in *incoming, repeat bool) *pending {
 	next := *p
 	if !repeat {
@@ -343,24 +350,25 @@ func (c *container) checkCommit(p *pending, in *incoming) (format.Manifest, erro
 // truncateSums returns the unit checksums of the first in.length bytes of p. If that ends
 // inside a unit, the unit is read back, verified, and summed again.
 func (c *container) truncateSums(p *pending, in *incoming) ([]uint32, error) {
-	n := in.length / format.Unit
-	sums := slices.Clone(p.sums[:n])
+	wholeUnits := in.length / format.Unit
+	sums := slices.Clone(p.sums[:wholeUnits])
 	rest := in.length % format.Unit
 	if rest == 0 {
 		return sums, nil
 	}
-	start := n * format.Unit
-	unit := make([]byte, min(format.Unit, p.length-start))
+	unitStart := wholeUnits * format.Unit
+	unit := make([]byte, min(format.Unit, p.length-unitStart))
+	// p already counts the chunk of this request, if there is one, although that chunk is not in the log yet.
 	chunkStart := p.length - uint64(len(in.data))
 	bringsLastChunk := len(in.data) > 0 && p.lastOff == chunkStart
-	if bringsLastChunk && start >= chunkStart {
-		copy(unit, in.data[start-chunkStart:]) // from this request, not in the log yet
-	} else if err := readPieces(c.file, p.pieces, start, unit); err != nil {
+	if bringsLastChunk && unitStart >= chunkStart {
+		copy(unit, in.data[unitStart-chunkStart:]) // from this request, not in the log yet
+	} else if err := readPieces(c.file, p.pieces, unitStart, unit); err != nil {
 		err = c.readError(err)
 		c.markDamaged(err)
 		return nil, err
 	}
-	if crc32c.Sum(unit) != p.sums[n] {
+	if crc32c.Sum(unit) != p.sums[wholeUnits] {
 		err := ozerr.New(ozerr.ChecksumMismatch, "container %d: uncommitted block %d is damaged", c.id, p.local)
 		c.markDamaged(err)
 		return nil, err

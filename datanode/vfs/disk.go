@@ -96,6 +96,8 @@ type diskFile struct {
 	id fileid.ID
 }
 
+// openFile opens a file and remembers its device and inode, by which HasName notices if the file is deleted or
+// replaced.
 func openFile(name string, flag int) (File, error) {
 	f, err := open(path.Clean(name), flag)
 	if err != nil {

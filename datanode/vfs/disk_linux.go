@@ -26,6 +26,8 @@ func open(name string, flag int) (*os.File, error) {
 	return f, err
 }
 
+// ReadCached implements File. With RWF_NOWAIT, the kernel returns only what is in the page cache. A short read and most
+// errors count as ErrNotCached, because the ordinary read that follows reports a real failure.
 func (d diskFile) ReadCached(p []byte, off int64) (n int, err error) {
 	err = d.control("preadv2", func(fd int) (err error) {
 		n, err = unix.Preadv2(fd, [][]byte{p}, off, unix.RWF_NOWAIT)
@@ -57,6 +59,7 @@ func (d diskFile) WriteOut(off, n int64) error {
 	return err
 }
 
+// PunchHole implements File. On a file system without holes, it erases the range with zeros.
 func (d diskFile) PunchHole(off, n int64) error {
 	if n <= 0 {
 		return nil
@@ -73,6 +76,7 @@ func (d diskFile) DropCache(off, n int64) error {
 	return d.control("fadvise", func(fd int) error { return unix.Fadvise(fd, off, n, unix.FADV_DONTNEED) })
 }
 
+// Prefetch implements File. It reads the range into the page cache, and waits for that.
 func (d diskFile) Prefetch(off, n int64) error {
 	const step = 128 << 10 // for one call, Linux reads no more than the readahead of the device
 	return d.control("fadvise", func(fd int) (err error) {

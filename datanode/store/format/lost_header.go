@@ -10,7 +10,8 @@ import (
 // ErrHeaderLost means that the first sector of a log is damaged. It wraps ErrInvalid.
 var ErrHeaderLost = fmt.Errorf("%w: the file header is lost", ErrInvalid)
 
-// ReadFileHeader reads the header of a log. After ErrHeaderLost, see ReadHeaderCopy and RecoverSalt.
+// ReadFileHeader reads the header of a log. A damaged header gives ErrHeaderLost, after which the caller can try
+// ReadHeaderCopy and RecoverSalt. An intact header of another format version is not lost, and keeps its own error.
 func ReadFileHeader(f io.ReaderAt) (FileHeader, error) {
 	b := make([]byte, FileHeaderSize)
 	n, err := f.ReadAt(b, 0)
@@ -61,9 +62,11 @@ func RecoverSalt(f io.ReaderAt) (uint64, error) {
 	}
 	// A CRC is linear. The checksums with a salt of 32 bits and with a salt of zero differ by that salt, shifted
 	// through the CRC's register once for each bit of the input. The loop undoes these shifts.
-	const inputBits = 8 * (16 + RecordHeaderSize - 8) // see headerCRC
+	// The input is 16 bytes of salt and offset, and the header without its 8 bytes of magic and checksum.
+	const inputBits = 8 * (16 + RecordHeaderSize - 8)
 	salt := binary.LittleEndian.Uint32(b[4:]) ^ headerCRC(b, 0, FileHeaderSize)
 	for range inputBits {
+		// A step of the CRC shifts right, and adds the polynomial if a 1 falls out. Only that sets the top bit.
 		if salt>>31 == 1 {
 			salt = (salt^crc32.Castagnoli)<<1 | 1
 		} else {

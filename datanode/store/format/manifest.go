@@ -72,6 +72,8 @@ func (r *Record) Deleted() []uint64 {
 // Manifest returns the manifest of the block that a Whole or Commit record at off
 // completes. It checks that sums and pieces agree with length and crc.
 func (r *Record) Manifest(off int64) (Manifest, error) {
+	// The table begins with a checksum for each unit. In a Commit record, the block's ranges in the log (pieces)
+	// follow.
 	m := Manifest{Length: r.BlockLength, CRC: r.BlockCRC, Sums: ParseSums(r.Table[:sumSize*units(r.BlockLength)])}
 	switch r.Type {
 	case Whole:

@@ -30,6 +30,7 @@ func (p Preamble) Put(b []byte) []byte {
 func (p Preamble) Check(b []byte) error { return p.CheckSum(b, crc32c.Sum(b[min(16, len(b)):])) }
 
 // CheckSum is Check for a file that begins with b, and whose bytes after the preamble have the checksum sum.
+// A preamble has 8 bytes of magic, 4 of version and 4 of checksum.
 func (p Preamble) CheckSum(b []byte, sum uint32) error {
 	le := binary.LittleEndian
 	switch {

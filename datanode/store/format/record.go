@@ -63,11 +63,14 @@ func (h FileHeader) Encode() []byte {
 	le.PutUint32(b[36:], h.State)
 	le.PutUint64(b[40:], h.Born)
 	le.PutUint32(b[48:], h.Shard)
+	// Put completes the first 16 bytes with the magic, the version and the checksum. The header is then stored a second
+	// time, in case one copy is damaged.
 	copy(b[headerCopy:], logPreamble.Put(b[:fileHeaderLen]))
 	return b
 }
 
 // ParseFileHeader parses the first FileHeaderSize bytes of a log.
+// They hold two copies of the header, and one valid copy is enough.
 func ParseFileHeader(b []byte) (FileHeader, error) {
 	if len(b) < FileHeaderSize {
 		return FileHeader{}, fmt.Errorf("%w: file header is %d bytes", ErrInvalid, len(b))
@@ -94,6 +97,7 @@ func DamagedHeaderCopy(b []byte) (good []byte, damaged int64) {
 	return nil, 0
 }
 
+// parseHeaderCopy verifies and decodes one of the two copies of a log's header. The package comment lists the offsets.
 func parseHeaderCopy(b []byte) (FileHeader, error) {
 	le := binary.LittleEndian
 	if err := logPreamble.Check(b); err != nil {
@@ -168,9 +172,8 @@ func headerCRC(b []byte, salt uint64, off int64) uint32 {
 	return crc32c.Update(crc32c.Sum(saltAndOffset[:]), b[8:RecordHeaderSize])
 }
 
-// tableLen returns the table length of the record whose header is at the start of b, or an error
-// if there is none. Its cost does not depend on the content of b, because a search for records
-// also reads user data.
+// tableLen verifies the record header at the start of b, and returns the length of the table that follows it. It looks
+// only at the header, so that user data which imitates a record cannot slow down a search for records.
 func tableLen(b []byte, salt uint64, off int64) (int, error) {
 	le := binary.LittleEndian
 	if len(b) < RecordHeaderSize || le.Uint32(b) != recordMagic {

@@ -61,7 +61,8 @@ func Scan(f vfs.File, salt uint64, from int64, visit func(Found) error) (Result,
 		return Result{}, err
 	}
 	s.size = size
-	if size < from { // new records must not take the offsets of the lost ones, to which the checkpoint still points
+	// The file has lost durable bytes. New records must not take their offsets, to which the checkpoint still points.
+	if size < from {
 		end := AlignUp(from)
 		return Result{End: end, UncutEnd: end, Size: size, Checked: from, Corrupt: []Gap{{size, from}}}, nil
 	}
@@ -98,12 +99,14 @@ func (s *scanner) step(off int64) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	s.durable = max(s.durable, min(int64(r.Durable), off)) // a record can vouch only for the bytes before it
+	// Each record states how much of the log was synced when it was written. That can only be bytes before the record.
+	s.durable = max(s.durable, min(int64(r.Durable), off))
 	s.last = r.End(off)
 	if off < s.durable && len(s.tail) == 0 {
 		return s.last, s.visit(Found{off, r})
 	}
-	// The record waits until a later one vouches for it, or finish verifies it. The next read reuses its table.
+	// The record waits in s.tail until a later one shows it to be durable, or finish verifies it. Its table is copied,
+	// because the next read reuses the buffer.
 	r.Table = append([]byte(nil), r.Table...)
 	s.tail = append(s.tail, Found{off, r})
 	return s.last, s.flush()
@@ -122,9 +125,11 @@ func (s *scanner) flush() error {
 	return nil
 }
 
-// finish verifies the tail and finds its end.
+// finish ends a scan that began at the offset from. It decides which invalid bytes are corruption and which are an
+// interrupted write (the torn tail), visits the remaining records, and computes where the next record goes.
 func (s *scanner) finish(from int64) (Result, error) {
 	res := Result{End: max(from, s.last), Size: s.size, Checked: s.durable}
+	// If nothing is cut off, the next record goes behind the file, and behind the payload that a torn record claims.
 	res.UncutEnd = AlignUp(max(s.size, s.tornEnd))
 	// A gap in durable bytes is corruption. The first gap after them begins the torn tail, which is cut off.
 	cut := s.size
@@ -136,7 +141,7 @@ func (s *scanner) finish(from int64) (Result, error) {
 			break
 		}
 	}
-	cut, err := s.cutTail(cut)
+	cut, err := s.cutTail(cut) // an incomplete payload moves the cut further back
 	if err != nil {
 		return res, err
 	}
@@ -154,14 +159,15 @@ func (s *scanner) finish(from int64) (Result, error) {
 		}
 	}
 	res.End = min(res.End, AlignUp(cut))
-	if len(res.Corrupt) > 0 {
+	if len(res.Corrupt) > 0 { // a corrupt log is never truncated
 		res.End = res.UncutEnd
 	}
 	return res, nil
 }
 
-// cutTail returns where the tail ends: at its first incomplete record. The bytes of a
-// deleted block may be missing, but only if its deletion is in the tail too.
+// cutTail verifies the payloads of the tail, which are the records that are not known to be durable. It returns the
+// offset of the first incomplete one, or cut if that is lower. A bad payload is excused if a later record deletes its
+// block, because a deletion erases the bytes.
 func (s *scanner) cutTail(cut int64) (int64, error) {
 	deleted := map[uint64]int64{} // by block: the offset of its delete record
 	for _, r := range s.tail {
@@ -189,7 +195,9 @@ func (s *scanner) cutTail(cut int64) (int64, error) {
 		}
 		excused = append(excused, r)
 	}
-	for i := len(excused) - 1; i >= 0; i-- { // a lower cut may remove the deletion of an earlier record
+	// An excuse is void if the delete record is itself cut off. The cut then moves back, which can void the excuses of
+	// earlier records, so the loop runs backwards.
+	for i := len(excused) - 1; i >= 0; i-- {
 		if deleted[excused[i].Local] >= cut {
 			cut = min(cut, excused[i].Off)
 		}
@@ -197,6 +205,7 @@ func (s *scanner) cutTail(cut int64) (int64, error) {
 	return cut, nil
 }
 
+// payloadOK reports whether the payload of a record is complete and matches its checksum.
 func (s *scanner) payloadOK(r Found) (bool, error) {
 	p := make([]byte, r.PayloadLen)
 	if err := ReadFull(s.f, p, r.PayloadAt(r.Off)); err != nil {
@@ -223,6 +232,7 @@ func (s *scanner) record(off int64) (Record, error) {
 	}
 	r, err := ParseRecord(b, s.salt, off)
 	if err == nil && r.PayloadAt(off)+int64(r.PayloadLen) > s.size {
+		// No new record may go into the range that this header claims, because the next scan would skip it.
 		s.tornEnd = max(s.tornEnd, r.End(off))
 		err = fmt.Errorf("%w: payload cut short", ErrInvalid)
 	}
@@ -259,6 +269,7 @@ func (s *scanner) fill(off int64, n int) error {
 // resync returns the offset of the next valid record from off on, or the file's length.
 func (s *scanner) resync(off int64) (int64, error) {
 	for ; off+RecordHeaderSize <= s.size; off += align {
+		// Refill the buffer unless it holds a whole header at off.
 		if off+RecordHeaderSize > s.bufAt+int64(len(s.buf)) || off < s.bufAt {
 			if err := s.fill(off, stride); err != nil {
 				return 0, err

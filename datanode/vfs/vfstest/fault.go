@@ -112,6 +112,7 @@ func BadSector(name string, off int64) func(Op) error {
 	start := off / vfs.PageSize * vfs.PageSize
 	var replaced atomic.Bool
 	return func(op Op) error {
+		// A file is replaced by the rename of its temporary file or, if it is a log, of its new log.
 		isReplacement := op.Name == name+".tmp" || op.Name == strings.TrimSuffix(name, ".log")+".new"
 		if op.Kind == OpRename && isReplacement {
 			replaced.Store(true)
@@ -137,7 +138,8 @@ func BadSector(name string, off int64) func(Op) error {
 	}
 }
 
-func (f *Fault) ask(op Op) error {
+// callHook numbers an operation, and returns the error that the hook wants it to fail with, or nil.
+func (f *Fault) callHook(op Op) error {
 	f.mu.Lock()
 	op.N = f.n
 	f.n++
@@ -150,7 +152,7 @@ func (f *Fault) ask(op Op) error {
 }
 
 func (f *Fault) open(kind Kind, name string, open func(string) (vfs.File, error)) (vfs.File, error) {
-	if err := f.ask(Op{Kind: kind, Name: name}); err != nil {
+	if err := f.callHook(Op{Kind: kind, Name: name}); err != nil {
 		return nil, err
 	}
 	inner, err := open(name)
@@ -168,7 +170,7 @@ func (f *Fault) OpenWrite(name string) (vfs.File, error) { return f.open(OpOpen,
 
 // Rename implements FS.
 func (f *Fault) Rename(oldname, newname string) error {
-	if err := f.ask(Op{Kind: OpRename, Name: oldname}); err != nil {
+	if err := f.callHook(Op{Kind: OpRename, Name: oldname}); err != nil {
 		return err
 	}
 	return f.FS.Rename(oldname, newname)
@@ -176,7 +178,7 @@ func (f *Fault) Rename(oldname, newname string) error {
 
 // Remove implements FS.
 func (f *Fault) Remove(name string) error {
-	if err := f.ask(Op{Kind: OpRemove, Name: name}); err != nil {
+	if err := f.callHook(Op{Kind: OpRemove, Name: name}); err != nil {
 		return err
 	}
 	return f.FS.Remove(name)
@@ -184,7 +186,7 @@ func (f *Fault) Remove(name string) error {
 
 // MkdirAll implements FS.
 func (f *Fault) MkdirAll(dir string) error {
-	if err := f.ask(Op{Kind: OpMkdir, Name: dir}); err != nil {
+	if err := f.callHook(Op{Kind: OpMkdir, Name: dir}); err != nil {
 		return err
 	}
 	return f.FS.MkdirAll(dir)
@@ -192,7 +194,7 @@ func (f *Fault) MkdirAll(dir string) error {
 
 // List implements FS.
 func (f *Fault) List(dir string) ([]string, error) {
-	if err := f.ask(Op{Kind: OpList, Name: dir}); err != nil {
+	if err := f.callHook(Op{Kind: OpList, Name: dir}); err != nil {
 		return nil, err
 	}
 	return f.FS.List(dir)
@@ -200,7 +202,7 @@ func (f *Fault) List(dir string) ([]string, error) {
 
 // SyncDir implements FS.
 func (f *Fault) SyncDir(dir string) error {
-	if err := f.ask(Op{Kind: OpSyncDir, Name: dir}); err != nil {
+	if err := f.callHook(Op{Kind: OpSyncDir, Name: dir}); err != nil {
 		return err
 	}
 	return f.FS.SyncDir(dir)
@@ -208,7 +210,7 @@ func (f *Fault) SyncDir(dir string) error {
 
 // Lock implements FS.
 func (f *Fault) Lock(name string) (io.Closer, error) {
-	if err := f.ask(Op{Kind: OpLock, Name: name}); err != nil {
+	if err := f.callHook(Op{Kind: OpLock, Name: name}); err != nil {
 		return nil, err
 	}
 	return f.FS.Lock(name)
@@ -216,7 +218,7 @@ func (f *Fault) Lock(name string) (io.Closer, error) {
 
 // Usage implements FS.
 func (f *Fault) Usage(dir string) (vfs.Usage, error) {
-	if err := f.ask(Op{Kind: OpUsage, Name: dir}); err != nil {
+	if err := f.callHook(Op{Kind: OpUsage, Name: dir}); err != nil {
 		return vfs.Usage{}, err
 	}
 	return f.FS.Usage(dir)
@@ -233,9 +235,10 @@ func (*faultFile) ReadCached([]byte, int64) (int, error) { return 0, vfs.ErrNotC
 
 func (f *faultFile) ReadUncached(p []byte, off int64) (int, error) { return f.ReadAt(p, off) }
 
+// ReadAt lets the hook fail the read, and then lets the function of AfterRead change the bytes.
 func (f *faultFile) ReadAt(p []byte, off int64) (int, error) {
 	op := Op{Kind: OpRead, Name: f.name, Off: off, Len: int64(len(p))}
-	if err := f.fs.ask(op); err != nil {
+	if err := f.fs.callHook(op); err != nil {
 		return 0, err
 	}
 	n, err := f.File.ReadAt(p, off)
@@ -250,8 +253,9 @@ func (f *faultFile) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
+// WriteAt stores only the first half of p if the hook fails the write, as a full or failing disk may.
 func (f *faultFile) WriteAt(p []byte, off int64) (int, error) {
-	if err := f.fs.ask(Op{Kind: OpWrite, Name: f.name, Off: off, Data: p}); err != nil {
+	if err := f.fs.callHook(Op{Kind: OpWrite, Name: f.name, Off: off, Data: p}); err != nil {
 		n, werr := f.File.WriteAt(p[:len(p)/2], off)
 		if werr != nil {
 			err = werr
@@ -262,63 +266,63 @@ func (f *faultFile) WriteAt(p []byte, off int64) (int, error) {
 }
 
 func (f *faultFile) Sync() error {
-	if err := f.fs.ask(Op{Kind: OpSync, Name: f.name}); err != nil {
+	if err := f.fs.callHook(Op{Kind: OpSync, Name: f.name}); err != nil {
 		return err
 	}
 	return f.File.Sync()
 }
 
 func (f *faultFile) Writeback(off, n int64) error {
-	if err := f.fs.ask(Op{Kind: OpWriteback, Name: f.name, Off: off}); err != nil {
+	if err := f.fs.callHook(Op{Kind: OpWriteback, Name: f.name, Off: off}); err != nil {
 		return err
 	}
 	return f.File.Writeback(off, n)
 }
 
 func (f *faultFile) WriteOut(off, n int64) error {
-	if err := f.fs.ask(Op{Kind: OpWriteOut, Name: f.name, Off: off}); err != nil {
+	if err := f.fs.callHook(Op{Kind: OpWriteOut, Name: f.name, Off: off}); err != nil {
 		return err
 	}
 	return f.File.WriteOut(off, n)
 }
 
 func (f *faultFile) Truncate(size int64) error {
-	if err := f.fs.ask(Op{Kind: OpTruncate, Name: f.name, Off: size}); err != nil {
+	if err := f.fs.callHook(Op{Kind: OpTruncate, Name: f.name, Off: size}); err != nil {
 		return err
 	}
 	return f.File.Truncate(size)
 }
 
 func (f *faultFile) Size() (int64, error) {
-	if err := f.fs.ask(Op{Kind: OpSize, Name: f.name}); err != nil {
+	if err := f.fs.callHook(Op{Kind: OpSize, Name: f.name}); err != nil {
 		return 0, err
 	}
 	return f.File.Size()
 }
 
 func (f *faultFile) PunchHole(off, n int64) error {
-	if err := f.fs.ask(Op{Kind: OpPunch, Name: f.name, Off: off}); err != nil {
+	if err := f.fs.callHook(Op{Kind: OpPunch, Name: f.name, Off: off}); err != nil {
 		return err
 	}
 	return f.File.PunchHole(off, n)
 }
 
 func (f *faultFile) Allocated() (int64, error) {
-	if err := f.fs.ask(Op{Kind: OpAllocated, Name: f.name}); err != nil {
+	if err := f.fs.callHook(Op{Kind: OpAllocated, Name: f.name}); err != nil {
 		return 0, err
 	}
 	return f.File.Allocated()
 }
 
 func (f *faultFile) DropCache(off, n int64) error {
-	if err := f.fs.ask(Op{Kind: OpDropCache, Name: f.name, Off: off}); err != nil {
+	if err := f.fs.callHook(Op{Kind: OpDropCache, Name: f.name, Off: off}); err != nil {
 		return err
 	}
 	return f.File.DropCache(off, n)
 }
 
 func (f *faultFile) Close() error {
-	if err := f.fs.ask(Op{Kind: OpClose, Name: f.name}); err != nil {
+	if err := f.fs.callHook(Op{Kind: OpClose, Name: f.name}); err != nil {
 		_ = f.File.Close() // the descriptor is gone either way
 		return err
 	}
@@ -326,7 +330,7 @@ func (f *faultFile) Close() error {
 }
 
 func (f *faultFile) Prefetch(off, n int64) error {
-	if err := f.fs.ask(Op{Kind: OpPrefetch, Name: f.name, Off: off, Len: n}); err != nil {
+	if err := f.fs.callHook(Op{Kind: OpPrefetch, Name: f.name, Off: off, Len: n}); err != nil {
 		return err
 	}
 	return f.File.Prefetch(off, n)

@@ -29,12 +29,12 @@ var _ vfs.FS = (*Mem)(nil)
 
 // memNode is a file or a directory, without its name.
 type memNode struct {
-	dir     bool
-	mu      sync.RWMutex
-	data    []byte // as read and written
-	synced  []byte // as of the last Sync
-	lo, hi  int64  // data[lo:hi] may differ from synced
-	punched int64  // bytes of the pages that PunchHole has freed
+	dir                bool
+	mu                 sync.RWMutex
+	data               []byte // as read and written
+	synced             []byte // as of the last Sync
+	dirtyFrom, dirtyTo int64  // the range of data that may differ from synced
+	punched            int64  // bytes of the pages that PunchHole has freed
 }
 
 // NewMem returns an empty file system of the given capacity; 0 means without limit.
@@ -65,12 +65,13 @@ func (m *Mem) Kill() *Mem { return m.clone(nil) }
 // does not change.
 func (m *Mem) Crash(rng *rand.Rand) *Mem { return m.clone(rng) }
 
-// clone implements Crash, or Kill if rng is nil.
+// clone copies the file system as a power loss would leave it or, if rng is nil, as a killed process would.
 func (m *Mem) clone(rng *rand.Rand) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	out := NewMem(m.capacity)
 	copies := map[*memNode]*memNode{}
+	// Each node is copied once, so that names of the same file still share it.
 	twin := func(n *memNode) *memNode {
 		if copies[n] == nil {
 			copies[n] = n.clone(rng)
@@ -89,6 +90,7 @@ func (m *Mem) clone(rng *rand.Rand) *Mem {
 	for _, name := range sortedNames(m.live, m.durable) { // parents before children
 		n := m.live[name]
 		old := m.durable[name]
+		// A creation, rename or removal that was not synced is undone half of the time.
 		if n != old && rng.IntN(2) == 0 {
 			n = old
 		}
@@ -114,7 +116,8 @@ func (n *memNode) clone(rng *rand.Rand) *memNode {
 		return &memNode{dir: true}
 	}
 	if rng == nil {
-		return &memNode{data: slices.Clone(n.data), synced: slices.Clone(n.synced), lo: n.lo, hi: n.hi,
+		return &memNode{data: slices.Clone(n.data), synced: slices.Clone(n.synced), dirtyFrom: n.dirtyFrom,
+			dirtyTo: n.dirtyTo,
 			punched: n.punched}
 	}
 	data := n.survivors(rng)
@@ -125,6 +128,7 @@ func (n *memNode) clone(rng *rand.Rand) *memNode {
 // by sectors; a file that grew or shrank has one of its lengths, or one between.
 func (n *memNode) survivors(rng *rand.Rand) []byte {
 	size := int64(len(n.synced))
+	// An unsynced change of the length by d survives two times in three, and in a third of those only in part.
 	if d := int64(len(n.data)) - size; d != 0 && rng.IntN(3) > 0 {
 		size = int64(len(n.data))
 		if rng.IntN(3) == 0 {
@@ -133,8 +137,8 @@ func (n *memNode) survivors(rng *rand.Rand) []byte {
 	}
 	out := make([]byte, size)
 	copy(out, n.synced)
-	lo := n.lo / vfs.PageSize * vfs.PageSize
-	hi := min(n.hi, size, int64(len(n.data)))
+	lo := n.dirtyFrom / vfs.PageSize * vfs.PageSize
+	hi := min(n.dirtyTo, size, int64(len(n.data)))
 	for page := lo; page < hi; page += vfs.PageSize {
 		mode := rng.IntN(5) // 0: old, 1: torn, else new
 		for at := page; at < min(page+vfs.PageSize, hi); at += sector {
@@ -243,6 +247,7 @@ func (m *Mem) List(dir string) ([]string, error) {
 	return children(m.live, dir), nil
 }
 
+// children returns the sorted base names of those paths in names that are directly in dir.
 func children(names map[string]*memNode, dir string) []string {
 	dir = path.Clean(dir)
 	var out []string
@@ -256,6 +261,7 @@ func children(names map[string]*memNode, dir string) []string {
 }
 
 // SyncDir implements FS.
+// The entries of dir that survive a power loss (m.durable) are replaced by the current ones (m.live).
 func (m *Mem) SyncDir(dir string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -305,14 +311,14 @@ func (m *Mem) Usage(dir string) (vfs.Usage, error) {
 	if _, err := m.lookup("usage", dir); err != nil {
 		return vfs.Usage{}, err
 	}
-	if m.capacity == 0 {
+	if m.capacity == 0 { // no limit
 		return vfs.Usage{Capacity: 1 << 50, Free: 1 << 50}, nil
 	}
 	free := max(0, m.capacity-m.used())
 	return vfs.Usage{Capacity: uint64(m.capacity), Free: uint64(free)}, nil
 }
 
-// used returns the sum of all lengths; m.mu is held.
+// used returns the sum of the lengths of all files, without their holes. m.mu is held.
 func (m *Mem) used() (sum int64) {
 	for _, n := range m.live {
 		if !n.dir {

@@ -19,6 +19,13 @@ type memFile struct {
 	closed   atomic.Bool
 }
 
+// Values of the parameter write of check.
+const (
+	needsWritable = true
+	anyMode       = false
+)
+
+// check returns the error for the operation op if the file is closed or, with write, is read-only.
 func (f *memFile) check(op string, write bool) error {
 	if f.closed.Load() {
 		return &fs.PathError{Op: op, Path: f.name, Err: fs.ErrClosed}
@@ -30,7 +37,7 @@ func (f *memFile) check(op string, write bool) error {
 }
 
 func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
-	if err := f.check("read", false); err != nil {
+	if err := f.check("read", anyMode); err != nil {
 		return 0, err
 	}
 	n := f.node
@@ -47,7 +54,7 @@ func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
 }
 
 func (f *memFile) HasName(name string) (bool, error) {
-	if err := f.check("stat", false); err != nil {
+	if err := f.check("stat", anyMode); err != nil {
 		return false, err
 	}
 	f.fs.mu.Lock()
@@ -63,7 +70,7 @@ func (f *memFile) ReadUncached(p []byte, off int64) (int, error) { return f.Read
 
 // WriteAt stores as many bytes as there is space for.
 func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
-	if err := f.check("write", true); err != nil {
+	if err := f.check("write", needsWritable); err != nil {
 		return 0, err
 	}
 	free := f.fs.free()
@@ -72,6 +79,7 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	defer n.mu.Unlock()
 	full := false
 	if grow := off + int64(len(p)) - int64(len(n.data)); grow > free {
+		// grow-free bytes do not fit, and are cut off the end of p.
 		p = p[:max(0, int64(len(p))-(grow-free))]
 		full = true
 	}
@@ -79,13 +87,15 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 		n.resize(end)
 	}
 	copy(n.data[min(off, int64(len(n.data))):], p)
-	n.touch(off, off+int64(len(p)))
+	n.markDirty(off, off+int64(len(p)))
 	if full {
 		return len(p), &fs.PathError{Op: "write", Path: f.name, Err: syscall.ENOSPC}
 	}
 	return len(p), nil
 }
 
+// resize sets the length of the file. Bytes that are cut off are cleared, so that they read as zeros if the file grows
+// again. n.mu is held.
 func (n *memNode) resize(size int64) {
 	old := int64(len(n.data))
 	if size < old {
@@ -98,25 +108,26 @@ func (n *memNode) resize(size int64) {
 		copy(grown, n.data)
 		n.data = grown
 	}
-	n.touch(min(old, size), max(old, size))
+	n.markDirty(min(old, size), max(old, size))
 }
 
-// touch records that [lo,hi) may differ from the synced bytes.
-func (n *memNode) touch(lo, hi int64) {
+// markDirty records that [lo,hi) may differ from the synced bytes.
+func (n *memNode) markDirty(lo, hi int64) {
 	if lo >= hi {
 		return
 	}
-	if n.lo == n.hi {
-		n.lo = lo
-		n.hi = hi
+	if n.dirtyFrom == n.dirtyTo { // nothing was dirty
+		n.dirtyFrom = lo
+		n.dirtyTo = hi
 		return
 	}
-	n.lo = min(n.lo, lo)
-	n.hi = max(n.hi, hi)
+	n.dirtyFrom = min(n.dirtyFrom, lo)
+	n.dirtyTo = max(n.dirtyTo, hi)
 }
 
+// Sync brings n.synced, the content that survives a power loss, up to date. It copies only the dirty range.
 func (f *memFile) Sync() error {
-	if err := f.check("sync", false); err != nil {
+	if err := f.check("sync", anyMode); err != nil {
 		return err
 	}
 	n := f.node
@@ -129,20 +140,20 @@ func (f *memFile) Sync() error {
 		n.synced = grown
 	}
 	n.synced = n.synced[:size]
-	if hi := min(n.hi, int64(size)); n.lo < hi {
-		copy(n.synced[n.lo:hi], n.data[n.lo:hi])
+	if hi := min(n.dirtyTo, int64(size)); n.dirtyFrom < hi {
+		copy(n.synced[n.dirtyFrom:hi], n.data[n.dirtyFrom:hi])
 	}
-	n.lo = 0
-	n.hi = 0
+	n.dirtyFrom = 0
+	n.dirtyTo = 0
 	return nil
 }
 
-func (f *memFile) Writeback(_, _ int64) error { return f.check("writeback", false) }
+func (f *memFile) Writeback(_, _ int64) error { return f.check("writeback", anyMode) }
 
-func (f *memFile) WriteOut(_, _ int64) error { return f.check("writeout", false) }
+func (f *memFile) WriteOut(_, _ int64) error { return f.check("writeout", anyMode) }
 
 func (f *memFile) Truncate(size int64) error {
-	if err := f.check("truncate", true); err != nil {
+	if err := f.check("truncate", needsWritable); err != nil {
 		return err
 	}
 	f.node.mu.Lock()
@@ -152,7 +163,7 @@ func (f *memFile) Truncate(size int64) error {
 }
 
 func (f *memFile) Size() (int64, error) {
-	if err := f.check("stat", false); err != nil {
+	if err := f.check("stat", anyMode); err != nil {
 		return 0, err
 	}
 	f.node.mu.RLock()
@@ -160,8 +171,10 @@ func (f *memFile) Size() (int64, error) {
 	return int64(len(f.node.data)), nil
 }
 
+// PunchHole fills the range with zeros, and counts the whole pages in it as freed. A page that has only zeros is taken
+// for an earlier hole, and is not counted again.
 func (f *memFile) PunchHole(off, n int64) error {
-	if err := f.check("punch", true); err != nil {
+	if err := f.check("punch", needsWritable); err != nil {
 		return err
 	}
 	f.node.mu.Lock()
@@ -175,14 +188,14 @@ func (f *memFile) PunchHole(off, n int64) error {
 			}
 		}
 		clear(f.node.data[off:end])
-		f.node.touch(off, end)
+		f.node.markDirty(off, end)
 	}
 	return nil
 }
 
 // Allocated counts the pages that are not all zeros. Pages of zeros count as holes.
 func (f *memFile) Allocated() (int64, error) {
-	if err := f.check("stat", false); err != nil {
+	if err := f.check("stat", anyMode); err != nil {
 		return 0, err
 	}
 	f.node.mu.RLock()
@@ -205,9 +218,9 @@ func allZero(p []byte) bool {
 	return true
 }
 
-func (f *memFile) DropCache(_, _ int64) error { return f.check("fadvise", false) }
+func (f *memFile) DropCache(_, _ int64) error { return f.check("fadvise", anyMode) }
 
-func (f *memFile) Prefetch(_, _ int64) error { return f.check("fadvise", false) }
+func (f *memFile) Prefetch(_, _ int64) error { return f.check("fadvise", anyMode) }
 
 func (f *memFile) Close() error {
 	if f.closed.Swap(true) {
