@@ -131,6 +131,8 @@ func (c *Client) bulkSlot() *slot {
 	return slices.MinFunc(c.bulk, func(a, b *slot) int { return cmp.Compare(a.calls.Load(), b.calls.Load()) })
 }
 
+// do makes a call on the connection of the slot s, and dials if necessary. in is the payload of the request. The result
+// is the payload of the response, in buf if that is large enough.
 func (c *Client) do(ctx context.Context, s *slot, method string, req proto.Message, in []byte, resp proto.Message,
 	buf []byte) ([]byte, error) {
 	s.calls.Add(1)
@@ -208,7 +210,8 @@ func (s *slot) ready() (*clientConn, <-chan struct{}, error) {
 		if err == nil {
 			return s.conn, nil, nil
 		}
-		if s.conn.reads.Load() == 0 { // it never worked
+		// The connection is broken. If it has never received anything, it counts as a failed dial, so a pause follows.
+		if s.conn.reads.Load() == 0 {
 			s.failed(ozerr.Wrap(ozerr.Unavailable, err, "connection to %s", s.client.addr))
 		}
 		s.conn = nil

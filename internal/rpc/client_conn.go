@@ -39,27 +39,28 @@ type call struct {
 	err      error
 }
 
+// newClientConn starts the goroutines of a connection: one writes, one pings a silent server, and one reads.
 func newClientConn(c *Client, nc net.Conn) *clientConn {
 	cc := &clientConn{link: newLink(nc, &c.pool), client: c, pending: map[uint64]*call{}}
-	open := c.secure == nil
-	if open {
+	withoutTLS := c.secure == nil
+	if withoutTLS {
 		hello := cc.pool.get(prefaceLen)
 		copy(hello.b, preface(modeOpen))
-		_ = cc.send(outgoing{head: hello}) // the first of the queue
+		_ = cc.send(outgoing{head: hello}) // the preface precedes all calls; with TLS, the handshake has sent it
 	}
 	c.wg.Go(cc.writeLoop)
 	c.wg.Go(func() { cc.watch(c.opts.PingEvery, c.opts.PingTimeout, withPings) })
 	c.wg.Go(func() {
-		cc.fail(cc.readLoop(open))
-		cc.lose()
+		cc.fail(cc.readLoop(withoutTLS))
+		cc.lose() // fails the calls that still wait
 	})
 	return cc
 }
 
-// readLoop handles the responses. In open mode the server's preface is before them; a secure
-// connection has exchanged it already.
-func (cc *clientConn) readLoop(open bool) error {
-	if open {
+// readLoop handles the frames of the server until the connection fails. Without TLS, it first reads the server's
+// preface. With TLS, the handshake has done that.
+func (cc *clientConn) readLoop(withoutTLS bool) error {
+	if withoutTLS {
 		if err := expectPreface(cc.in, modeOpen); err != nil {
 			return err
 		}
@@ -92,12 +93,12 @@ func (cc *clientConn) deliver(f frame) error {
 	c := cc.remove(f.call)
 	if c == nil { // the caller gave up
 		f.content.free()
-		_, err := io.CopyN(io.Discard, cc.payload(), int64(f.header.payload))
+		_, err := io.CopyN(io.Discard, cc.payload(), int64(f.header.payloadLen))
 		return err
 	}
 	c.response = f
 	var err error
-	if n := f.header.payload; n > 0 {
+	if n := f.header.payloadLen; n > 0 {
 		if cap(c.buf) >= n {
 			c.payload = c.buf[:n]
 		} else {
@@ -135,6 +136,7 @@ func (cc *clientConn) unavailable(err error) error {
 	}
 }
 
+// add registers a call that waits for its response, and returns its new id. It fails if the connection is lost.
 func (cc *clientConn) add(c *call) (uint64, error) {
 	cc.mu.Lock()
 	defer cc.mu.Unlock()
@@ -154,7 +156,8 @@ func (cc *clientConn) remove(id uint64) *call {
 	return c
 }
 
-// do makes one call on this connection, and returns the payload of the response. See Client.CallBulk for in and buf.
+// do makes one call on this connection. in is the payload of the request. The result is the payload of the response, in
+// buf if that is large enough.
 func (cc *clientConn) do(ctx context.Context, method string, req proto.Message, in []byte, resp proto.Message,
 	buf []byte) ([]byte, error) {
 	var left time.Duration
@@ -173,7 +176,7 @@ func (cc *clientConn) do(ctx context.Context, method string, req proto.Message, 
 	if err != nil {
 		return nil, err
 	}
-	ids, flags := identifiers(ctx)
+	ids, flags := identifiers(ctx) // the request id, and the span if the call is traced
 	h := header{kind: kindCall, flags: flags, call: id, timeLeft: left}
 	head, err := cc.encode(h, method, ids, req, len(in))
 	if err != nil {
@@ -192,20 +195,20 @@ func (cc *clientConn) do(ctx context.Context, method string, req proto.Message, 
 		return nil, err
 	}
 	payload, err := c.result(resp)
-	*c = call{done: c.done, sent: c.sent}
+	*c = call{done: c.done, sent: c.sent} // only the channels are reused
 	cc.calls.Put(c)
 	return payload, err
 }
 
 // await returns when the call has ended and its memory is no longer used. An error means
 // that there is no response.
-func (cc *clientConn) await(ctx context.Context, c *call, id uint64, method string, sending bool) error {
+func (cc *clientConn) await(ctx context.Context, c *call, id uint64, method string, hasPayload bool) error {
 	var gaveUp error
 	select {
 	case <-c.done:
 	case <-ctx.Done():
 		if cc.remove(id) == nil {
-			<-c.done // the response is being read
+			<-c.done // too late to give up: the reader has taken the call, and may be filling the caller's buffer
 			break
 		}
 		gaveUp = ozerr.Ended(ctx, method+" on "+cc.client.addr)
@@ -213,8 +216,8 @@ func (cc *clientConn) await(ctx context.Context, c *call, id uint64, method stri
 			cc.signal(kindCancel, id)
 		}
 	}
-	if sending {
-		<-c.sent
+	if hasPayload {
+		<-c.sent // until then, the writer may use the caller's payload
 	}
 	if gaveUp != nil {
 		return gaveUp

@@ -42,30 +42,30 @@ const (
 
 // header is the fixed part of a frame; see the package comment.
 type header struct {
-	kind      kind
-	flags     uint8
-	method    int
-	requestID int
-	timeLeft  time.Duration // whole milliseconds; 0: none
-	call      uint64
-	message   int
-	payload   int
-	bodyCRC   uint32
+	kind         kind
+	flags        uint8
+	methodLen    int
+	requestIDLen int
+	timeLeft     time.Duration // whole milliseconds; 0: none
+	call         uint64
+	messageLen   int
+	payloadLen   int
+	bodyCRC      uint32
 }
 
-// body returns how many bytes are between header and payload.
-func (h *header) body() int { return h.method + h.requestID + h.message }
+// bodyLen returns how many bytes are between header and payload.
+func (h *header) bodyLen() int { return h.methodLen + h.requestIDLen + h.messageLen }
 
 // put encodes h into the first headerLen bytes of b.
 func (h *header) put(b []byte) {
 	b[0] = byte(h.kind)
 	b[1] = h.flags
-	b[2] = byte(h.method)
-	b[3] = byte(h.requestID)
+	b[2] = byte(h.methodLen)
+	b[3] = byte(h.requestIDLen)
 	binary.BigEndian.PutUint32(b[4:], millis(h.timeLeft))
 	binary.BigEndian.PutUint64(b[8:], h.call)
-	binary.BigEndian.PutUint32(b[16:], uint32(h.message))
-	binary.BigEndian.PutUint32(b[20:], uint32(h.payload))
+	binary.BigEndian.PutUint32(b[16:], uint32(h.messageLen))
+	binary.BigEndian.PutUint32(b[20:], uint32(h.payloadLen))
 	binary.BigEndian.PutUint32(b[24:], h.bodyCRC)
 	binary.BigEndian.PutUint32(b[28:], crc32c.Sum(b[:28]))
 }
@@ -76,7 +76,7 @@ func parseHeader(b []byte) (header, error) {
 		return header{}, ozerr.New(ozerr.ChecksumMismatch, "frame header is damaged")
 	}
 	h := header{
-		kind: kind(b[0]), flags: b[1], method: int(b[2]), requestID: int(b[3]),
+		kind: kind(b[0]), flags: b[1], methodLen: int(b[2]), requestIDLen: int(b[3]),
 		timeLeft: time.Duration(binary.BigEndian.Uint32(b[4:])) * time.Millisecond,
 		call:     binary.BigEndian.Uint64(b[8:]),
 		bodyCRC:  binary.BigEndian.Uint32(b[24:]),
@@ -90,11 +90,11 @@ func parseHeader(b []byte) (header, error) {
 		return header{}, ozerr.New(ozerr.InvalidRequest, "frame too large: message %d, payload %d", message, payload)
 	case h.kind > kindResponse && message+payload > 0: // a cancel, a ping or a pong
 		return header{}, ozerr.New(ozerr.InvalidRequest, "frame of kind %d with content", b[0])
-	case h.kind != kindCall && h.method+h.requestID > 0:
+	case h.kind != kindCall && h.methodLen+h.requestIDLen > 0:
 		return header{}, ozerr.New(ozerr.InvalidRequest, "frame of kind %d with a name", b[0])
 	}
-	h.message = int(message)
-	h.payload = int(payload)
+	h.messageLen = int(message)
+	h.payloadLen = int(payload)
 	return h, nil
 }
 

@@ -13,8 +13,8 @@ import (
 
 func TestHeaderRoundTrip(t *testing.T) {
 	for _, h := range []header{
-		{kind: kindCall, method: 9, requestID: 255, timeLeft: 1500 * time.Millisecond, call: 1 << 60, message: MaxMessage, payload: MaxPayload, bodyCRC: 42},
-		{kind: kindResponse, flags: flagError, call: 3, message: 7},
+		{kind: kindCall, methodLen: 9, requestIDLen: 255, timeLeft: 1500 * time.Millisecond, call: 1 << 60, messageLen: MaxMessage, payloadLen: MaxPayload, bodyCRC: 42},
+		{kind: kindResponse, flags: flagError, call: 3, messageLen: 7},
 		{kind: kindPing},
 	} {
 		var b [headerLen]byte
@@ -37,10 +37,10 @@ func TestHeaderLimits(t *testing.T) {
 	for name, h := range map[string]header{
 		"no kind":           {},
 		"unknown kind":      {kind: 6},
-		"message too long":  {kind: kindCall, message: MaxMessage + 1},
-		"payload too long":  {kind: kindResponse, payload: MaxPayload + 1},
-		"ping with content": {kind: kindPing, message: 1},
-		"named response":    {kind: kindResponse, method: 1},
+		"message too long":  {kind: kindCall, messageLen: MaxMessage + 1},
+		"payload too long":  {kind: kindResponse, payloadLen: MaxPayload + 1},
+		"ping with content": {kind: kindPing, messageLen: 1},
+		"named response":    {kind: kindResponse, methodLen: 1},
 	} {
 		var b [headerLen]byte
 		h.put(b[:])
@@ -97,14 +97,14 @@ func FuzzFrames(f *testing.F) {
 			if !bytes.Equal(b[:], data[used:used+headerLen]) {
 				t.Fatalf("header encodes to %x, came as %x", b, data[used:used+headerLen])
 			}
-			if got := len(fr.methodName()) + len(fr.requestIDOf()) + len(fr.messageBytes()); got != fr.body() {
-				t.Fatalf("content of %d bytes, not %d", got, fr.body())
+			if got := len(fr.methodName()) + len(fr.requestIDOf()) + len(fr.messageBytes()); got != fr.bodyLen() {
+				t.Fatalf("content of %d bytes, not %d", got, fr.bodyLen())
 			}
 			fr.content.free()
-			if _, err := l.in.Discard(fr.header.payload); err != nil {
+			if _, err := l.in.Discard(fr.header.payloadLen); err != nil {
 				return
 			}
-			used += headerLen + fr.body() + fr.header.payload
+			used += headerLen + fr.bodyLen() + fr.header.payloadLen
 		}
 	})
 }

@@ -19,12 +19,14 @@ type handshakes struct {
 	all list.List // of net.Conn, the oldest first
 }
 
-// add registers a connection until done is called.
+// add registers a connection in its handshake until done is called. If there are too many, it closes the oldest: a
+// client with the key finishes quickly, so strangers cannot lock it out.
 func (h *handshakes) add(nc net.Conn) (done func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	e := h.all.PushBack(nc)
-	limit := openfiles.Connections(maxHandshakes, openfiles.RPC/4) // the rest is for clients that have the key
+	// Handshakes get a quarter of the server's share of open files. The rest is for authenticated clients.
+	limit := openfiles.Connections(maxHandshakes, openfiles.RPC/4)
 	if h.all.Len() > limit {
 		oldest := h.all.Remove(h.all.Front()).(net.Conn)
 		_ = oldest.Close() // which ends its handshake

@@ -20,9 +20,9 @@ func (l *link) watch(pingAfter, timeout time.Duration, ping bool) {
 	tick := max(min(pingAfter, timeout)/2, time.Millisecond)
 	t := time.NewTimer(tick)
 	defer t.Stop()
-	var seen uint64
+	var lastReads uint64
 	var silent time.Duration
-	asked := false
+	pingSent := false
 	for {
 		select {
 		case <-l.broken:
@@ -30,20 +30,20 @@ func (l *link) watch(pingAfter, timeout time.Duration, ping bool) {
 		case <-t.C:
 			t.Reset(ticks.About(tick))
 		}
-		if n := l.reads.Load(); n != seen {
-			seen = n
+		if n := l.reads.Load(); n != lastReads {
+			lastReads = n
 			silent = 0
-			asked = false
+			pingSent = false
 			continue
 		}
 		silent += tick
-		isPingDue := silent >= pingAfter && !asked
+		isPingDue := silent >= pingAfter && !pingSent
 		switch {
 		case silent >= pingAfter+timeout:
 			l.fail(ozerr.New(ozerr.Unavailable, "no data received for %v", silent))
 			return
 		case ping && isPingDue:
-			asked = true
+			pingSent = true
 			l.signal(kindPing, 0)
 		}
 	}

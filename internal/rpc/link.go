@@ -45,11 +45,11 @@ type frame struct {
 	content *buffer // names and message
 }
 
-func (f *frame) methodName() []byte { return f.content.b[:f.method] }
+func (f *frame) methodName() []byte { return f.content.b[:f.methodLen] }
 func (f *frame) requestIDOf() string {
-	return string(f.content.b[f.method : f.method+f.header.requestID])
+	return string(f.content.b[f.methodLen : f.methodLen+f.header.requestIDLen])
 }
-func (f *frame) messageBytes() []byte { return f.content.b[f.method+f.header.requestID:] }
+func (f *frame) messageBytes() []byte { return f.content.b[f.methodLen+f.header.requestIDLen:] }
 
 // link is one side of a connection. One goroutine reads (next, then the payload), another runs
 // writeLoop, and any may send. It ends by fail.
@@ -113,24 +113,26 @@ func (l *link) reason() error {
 }
 
 // encode encodes everything of a frame but the payload, whose length it needs.
-func (l *link) encode(h header, method, requestID string, m proto.Message, payload int) (*buffer, error) {
+func (l *link) encode(h header, method, requestID string, m proto.Message, payloadLen int) (*buffer, error) {
 	opt := proto.MarshalOptions{}
 	if m != nil {
-		h.message = opt.Size(m)
+		h.messageLen = opt.Size(m)
 		opt.UseCachedSize = true
 	}
-	h.method = len(method)
-	h.requestID = len(requestID)
-	h.payload = payload
+	h.methodLen = len(method)
+	h.requestIDLen = len(requestID)
+	h.payloadLen = payloadLen
 	switch {
-	case h.message > MaxMessage:
-		return nil, ozerr.New(ozerr.InvalidArgument, "message of %d bytes is above the limit %d", h.message, MaxMessage)
-	case payload > MaxPayload:
-		return nil, ozerr.New(ozerr.InvalidArgument, "payload of %d bytes is above the limit %d", payload, MaxPayload)
-	case h.method > maxName || h.requestID > maxName:
+	case h.messageLen > MaxMessage:
+		return nil, ozerr.New(ozerr.InvalidArgument, "message of %d bytes is above the limit %d",
+			h.messageLen, MaxMessage)
+	case payloadLen > MaxPayload:
+		return nil, ozerr.New(ozerr.InvalidArgument, "payload of %d bytes is above the limit %d",
+			payloadLen, MaxPayload)
+	case h.methodLen > maxName || h.requestIDLen > maxName:
 		return nil, ozerr.New(ozerr.InvalidArgument, "method name or request id above %d bytes", maxName)
 	}
-	buf := l.pool.get(headerLen + h.body())
+	buf := l.pool.get(headerLen + h.bodyLen())
 	b := append(buf.b[:headerLen], method...)
 	b = append(b, requestID...)
 	if m != nil {
@@ -140,7 +142,7 @@ func (l *link) encode(h header, method, requestID string, m proto.Message, paylo
 			return nil, ozerr.Wrap(ozerr.Internal, err, "encode message")
 		}
 	}
-	if len(b) != headerLen+h.body() {
+	if len(b) != headerLen+h.bodyLen() {
 		buf.free()
 		return nil, ozerr.New(ozerr.Internal, "message changed while it was encoded")
 	}
@@ -191,8 +193,9 @@ func (l *link) withdraw(call uint64) bool {
 	return false
 }
 
-// take waits for frames and returns the queued ones, up to the first with a bulk payload. Later frames can
-// still be withdrawn. It reuses the memory of spare. ok is false when the link is closed.
+// take waits for frames, and removes a batch of them from the queue, in the memory of spare. The batch ends with the
+// first large payload, which takes long to write, so that the frames behind it can still be withdrawn if their calls
+// are canceled. ok is false when the link is closed.
 func (l *link) take(spare []outgoing) (batch []outgoing, ok bool) {
 	for {
 		l.mu.Lock()
@@ -227,7 +230,7 @@ func (l *link) writeLoop() {
 			return
 		}
 		err := w.writeAll(batch)
-		clear(batch)
+		clear(batch) // the reused slice must not keep the payloads alive
 		if err != nil {
 			l.fail(err)
 			return
@@ -269,7 +272,8 @@ func (w *frameWriter) add(o *outgoing) error {
 	return w.write(o.payload, len(o.payload) <= copyPayload)
 }
 
-// write adds b to the buffer if it is small. Otherwise it writes both in one system call.
+// write adds b to the buffer if it is small. Otherwise it writes the buffer and b in one system call, without copying
+// b.
 func (w *frameWriter) write(b []byte, small bool) error {
 	if small {
 		if len(w.buf)+len(b) > cap(w.buf) {
@@ -313,7 +317,7 @@ func (l *link) next() (frame, error) {
 		return frame{}, err
 	}
 	_, _ = l.in.Discard(headerLen) // just peeked
-	f := frame{header: h, content: l.pool.get(h.body())}
+	f := frame{header: h, content: l.pool.get(h.bodyLen())}
 	if err := l.read(f.content.b); err != nil {
 		f.content.free()
 		return frame{}, err

@@ -49,7 +49,7 @@ func (l *lateAnswers) dial(ctx context.Context, network, addr string, resolver r
 		}
 		return l.lastAnswer(addr)
 	})
-	if !isLate {
+	if !isLate { // otherwise c may come from the old answer, and lookUp records the new one
 		l.remember(addr, c, err)
 	}
 	lookUpFailed := errors.As(err, new(*net.DNSError)) && ctx.Err() == nil
@@ -59,7 +59,8 @@ func (l *lateAnswers) dial(ctx context.Context, network, addr string, resolver r
 	return c, err
 }
 
-// lookUp renews or forgets an answer. It connects, because only that tells which of several IP addresses works.
+// lookUp resolves the host of addr with a long timeout, and remembers its IP address for later dials, or forgets it if
+// the name no longer exists. It connects, because only that tells which of several IP addresses works.
 func (l *lateAnswers) lookUp(network, addr string, resolver resolvers) {
 	defer l.running.Delete(addr)
 	ctx, cancel := context.WithTimeout(context.Background(), longestLookUp)
@@ -94,10 +95,9 @@ func IsLateName(err error) bool {
 	return ok && e.Timeout()
 }
 
-// dialByName connects to an address. While the look-up of its name has no result, further attempts begin, each with
-// resolver(n) for the n attempts before it. Only the attempt that first finds the name makes a connection. That the
-// name does not exist is believed only of the first attempt. The last attempt goes to the address that fallback
-// returns, if any. fallback may be nil.
+// dialByName connects to addr without waiting long for a silent name server. Every nextServerAfter it starts another
+// attempt, whose resolver skips one more name server. When none is left, it dials the address that fallback returns;
+// fallback may be nil. The first attempt to resolve the name wins, and only that one connects.
 func dialByName(ctx context.Context, network, addr string, resolver resolvers,
 	fallback func() (string, bool)) (net.Conn, error) {
 	var attempts sync.WaitGroup
@@ -116,7 +116,8 @@ func dialByName(ctx context.Context, network, addr string, resolver resolvers,
 			return nil
 		}
 		c, err := d.DialContext(ctx, network, addr)
-		if skip == 0 { // the first attempt can also win with a failed look-up
+		// Only the first attempt may ask all name servers, so only its failed look-up is final.
+		if skip == 0 {
 			winner.CompareAndSwap(nil, d)
 		}
 		if winner.Load() == d {

@@ -31,9 +31,10 @@ func identifiers(ctx context.Context) (ids string, flags uint8) {
 	return ids, 0
 }
 
-// identify adds what identifiers returned for the call to its context.
+// identify adds the request id of the call f to ctx and, if the call is traced, the span of the caller. A traced call
+// carries both in one field, as "ID SPAN".
 func (s *Server) identify(ctx context.Context, f *frame) context.Context {
-	if f.header.requestID == 0 {
+	if f.header.requestIDLen == 0 {
 		return ctx
 	}
 	id := f.requestIDOf()

@@ -45,16 +45,16 @@ type Server struct {
 	// Traces records the parts of traced requests that run here; nil: none.
 	Traces trace.TracerProvider
 
-	log     zerolog.Logger
-	methods map[string]handler
-	pool    pool
-	secure  *Credentials    // nil without a key
-	ctx     context.Context // of all calls
-	cancel  context.CancelFunc
-	running atomic.Int64  // calls, until their response is written
-	idle    chan struct{} // capacity 1: no calls were running
-	bytes   *semaphore.Weighted
-	wg      sync.WaitGroup // goroutines of connections
+	log           zerolog.Logger
+	methods       map[string]handler
+	pool          pool
+	secure        *Credentials    // nil without a key
+	ctx           context.Context // of all calls
+	cancel        context.CancelFunc
+	running       atomic.Int64  // calls, until their response is written
+	idle          chan struct{} // capacity 1: no calls were running
+	payloadMemory *semaphore.Weighted
+	wg            sync.WaitGroup // goroutines of connections
 
 	mu        sync.Mutex
 	listeners map[net.Listener]struct{}
@@ -91,6 +91,7 @@ func (p Payload) release() {
 }
 
 // Unary registers f for calls of method without payload.
+// Q and P are the messages of the request and the response, and PQ and PP the pointers to them.
 func Unary[Q, P any, PQ interface {
 	*Q
 	proto.Message
@@ -105,6 +106,7 @@ func Unary[Q, P any, PQ interface {
 }
 
 // Bulk registers f for calls of method with payload; in is valid until f returns.
+// Q and P are the messages of the request and the response, and PQ and PP the pointers to them.
 func Bulk[Q, P any, PQ interface {
 	*Q
 	proto.Message
@@ -137,8 +139,8 @@ func (s *Server) Serve(l net.Listener) error {
 			return errors.Join(ozerr.Wrap(ozerr.Internal, err, "make a certificate"), l.Close())
 		}
 	}
-	if s.bytes == nil {
-		s.bytes = semaphore.NewWeighted(max(s.MaxBytes, MaxPayload))
+	if s.payloadMemory == nil {
+		s.payloadMemory = semaphore.NewWeighted(max(s.MaxBytes, MaxPayload))
 	}
 	s.listeners[l] = struct{}{}
 	s.wg.Add(1)
@@ -173,8 +175,10 @@ func (s *Server) isClosing() bool {
 	return s.closing
 }
 
+// accept serves a new connection in the background, or closes it if the server is stopping or has too many.
 func (s *Server) accept(nc net.Conn) {
 	sc := &serverConn{link: newLink(nc, &s.pool), server: s, cancels: map[uint64]context.CancelFunc{}}
+	// Through this value, ConnClosed tells a handler when its connection has ended.
 	sc.ctx = context.WithValue(s.ctx, connKey{}, (<-chan struct{})(sc.broken))
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -201,8 +205,8 @@ func busy(format string, args ...any) error {
 	return e
 }
 
-// begin counts a new call, or returns why it is refused.
-func (s *Server) begin() error {
+// beginCall counts a new call, or returns why it is refused.
+func (s *Server) beginCall() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closing {
@@ -215,8 +219,8 @@ func (s *Server) begin() error {
 	return nil
 }
 
-// end counts a call as ended, when its response is written or dropped.
-func (s *Server) end() {
+// endCall counts a call as ended, when its response is written or dropped.
+func (s *Server) endCall() {
 	if s.running.Add(-1) > 0 {
 		return
 	}
@@ -226,7 +230,8 @@ func (s *Server) end() {
 	}
 }
 
-// waitIdle reports whether all calls have ended within Grace. New ones must be refused.
+// waitIdle waits up to Grace for all calls to end, and reports whether they have. The server must be refusing new calls
+// already.
 func (s *Server) waitIdle() bool {
 	timeout := time.NewTimer(s.Grace)
 	defer timeout.Stop()

@@ -31,7 +31,8 @@ func (sc *serverConn) run() error {
 	return sc.readLoop()
 }
 
-// greet checks that the client is permitted to make calls.
+// greet runs the handshake. If the server has a key, the client must prove the same key, and sc.conn becomes a TLS
+// connection.
 func (sc *serverConn) greet() error {
 	s := sc.server
 	if s.secure == nil {
@@ -45,6 +46,7 @@ func (sc *serverConn) greet() error {
 	return nil
 }
 
+// readLoop handles the frames of the client until the connection fails.
 func (sc *serverConn) readLoop() error {
 	for {
 		f, err := sc.next()
@@ -57,7 +59,7 @@ func (sc *serverConn) readLoop() error {
 		case kindCancel:
 			f.content.free()
 			sc.cancel(f.call)
-			sc.withdraw(f.call)
+			sc.withdraw(f.call) // drops the response, if that is queued already
 		case kindPing:
 			f.content.free()
 			sc.signal(kindPong, f.call)
@@ -74,27 +76,28 @@ func (sc *serverConn) readLoop() error {
 // receive reads the rest of a call and starts or refuses it. An error means that the
 // connection is lost.
 func (sc *serverConn) receive(f frame) error {
-	if err := sc.server.begin(); err != nil {
+	if err := sc.server.beginCall(); err != nil {
 		return sc.refuse(f, err)
 	}
-	n := f.header.payload
+	n := f.header.payloadLen
 	if n == 0 {
 		sc.start(f, nil)
 		return nil
 	}
+	// The payload stays in the network until the server has memory for it.
 	ctx, cancel := context.WithTimeout(sc.server.ctx, sc.server.PayloadWait)
-	err := sc.server.bytes.Acquire(ctx, int64(n))
+	err := sc.server.payloadMemory.Acquire(ctx, int64(n))
 	cancel()
 	if err != nil {
-		defer sc.server.end()
+		defer sc.server.endCall()
 		return sc.refuse(f, busy("the server has no memory for more payloads"))
 	}
 	in := sc.pool.get(n)
 	if _, err := io.ReadFull(sc.payload(f.call), in.b); err != nil {
 		in.free()
 		f.content.free()
-		sc.server.bytes.Release(int64(n))
-		sc.server.end()
+		sc.server.payloadMemory.Release(int64(n))
+		sc.server.endCall()
 		return err
 	}
 	sc.start(f, in)
@@ -108,14 +111,14 @@ func (sc *serverConn) refuse(f frame, why error) error {
 	if head, err := sc.encode(h, "", "", ozerr.ToProto(why), 0); err == nil {
 		_ = sc.send(outgoing{call: f.call, head: head}) // the next read notices a closed link
 	}
-	_, err := io.CopyN(io.Discard, sc.payload(f.call), int64(f.header.payload))
+	_, err := io.CopyN(io.Discard, sc.payload(f.call), int64(f.header.payloadLen))
 	return err
 }
 
-// start runs a call on its own goroutine. Server.Close waits for it, unless it hangs; see Server.Close.
+// start runs the call f on its own goroutine, frees the memory of the request, and responds. in is the payload, or nil.
 func (sc *serverConn) start(f frame, in *buffer) {
 	ctx, cancel := sc.context(&f)
-	go func() { // ends in Server.end
+	go func() { // Server.Close waits for it through the count of running calls, which respond lowers
 		var payload []byte
 		if in != nil {
 			payload = in.b
@@ -123,7 +126,7 @@ func (sc *serverConn) start(f frame, in *buffer) {
 		m, p, err := sc.server.run(ctx, &f, payload)
 		if in != nil {
 			in.free()
-			sc.server.bytes.Release(int64(len(payload)))
+			sc.server.payloadMemory.Release(int64(len(payload)))
 		}
 		f.content.free()
 		sc.forget(f.call)
@@ -175,7 +178,8 @@ func (sc *serverConn) cancelAll() {
 	sc.cancels = nil
 }
 
-// respond queues the response. The call counts until the response is written.
+// respond queues the response to a call: the message m with the payload p, or err. A failure to encode m is sent as an
+// error too. The call counts as running until the response is written or dropped.
 func (sc *serverConn) respond(call uint64, m proto.Message, p Payload, err error) {
 	h := header{kind: kindResponse, call: call}
 	var head *buffer
@@ -187,13 +191,13 @@ func (sc *serverConn) respond(call uint64, m proto.Message, p Payload, err error
 		p = Payload{}
 		h.flags = flagError
 		if head, err = sc.encode(h, "", "", ozerr.ToProto(err), 0); err != nil {
-			sc.server.end()
+			sc.server.endCall()
 			sc.fail(err) // the error message itself is too large
 			return
 		}
 	}
 	_ = sc.send(outgoing{call: call, head: head, payload: p.Bytes, sent: func() { // a closed link calls sent too
 		p.release()
-		sc.server.end()
+		sc.server.endCall()
 	}})
 }

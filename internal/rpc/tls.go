@@ -37,6 +37,7 @@ type Credentials struct {
 // NewCredentials derives credentials for one protocol from a key. Sides with different
 // protocols refuse each other.
 func NewCredentials(key []byte, protocol string) (*Credentials, error) {
+	// All holders of the key derive the same certificate authority, and each signs a certificate of its own with it.
 	seed, err := hkdf.Key(sha256.New, key, nil, "mini-ozone cluster authority", ed25519.SeedSize)
 	if err != nil {
 		return nil, err
@@ -99,6 +100,7 @@ func certificate(name string, public ed25519.PublicKey, issuer *x509.Certificate
 // The error is ozerr.AdminKeyRefused if the server has another key or none. After an error
 // the caller must close nc.
 func (c *Credentials) Client(ctx context.Context, nc net.Conn) (net.Conn, error) {
+	// The end of ctx interrupts the handshake, by a deadline that expires at once.
 	stop := context.AfterFunc(ctx, func() { _ = nc.SetDeadline(time.Now()) })
 	sc, err := c.dial(nc)
 	if !stop() && err == nil { // ctx has ended, so the expired deadline makes the connection useless
@@ -110,6 +112,7 @@ func (c *Credentials) Client(ctx context.Context, nc net.Conn) (net.Conn, error)
 	return sc, nil
 }
 
+// dial is the client's side of the handshake: prefaces in plain text, TLS, and the server's confirmation.
 func (c *Credentials) dial(nc net.Conn) (net.Conn, error) {
 	if _, err := nc.Write(preface(modeSecure)); err != nil {
 		return nil, err
@@ -120,17 +123,18 @@ func (c *Credentials) dial(nc net.Conn) (net.Conn, error) {
 	sc := newSecureConn(nc, func(nc net.Conn) *tls.Conn { return tls.Client(nc, c.client) })
 	err := sc.Handshake()
 	if err == nil {
-		// The client's handshake ends before the server has checked its certificate.
+		// The client's TLS handshake ends before the server has checked the client's certificate. So the server
+		// confirms that with a second preface.
 		err = expectPreface(sc, modeSecure)
 	}
 	var unknown *tls.CertificateVerificationError
 	var remote *net.OpError
 	switch {
-	case errors.As(err, &unknown):
+	case errors.As(err, &unknown): // this side has rejected the server's certificate
 		return nil, ozerr.New(ozerr.AdminKeyRefused,
 			"the server has a different admin key (ozone.admin.key.file, OZONE_ADMIN_KEY_FILE); "+
 				"all machines of the command line need the same OZONE_ADMIN_KEY")
-	case errors.As(err, &remote) && remote.Op == "remote error":
+	case errors.As(err, &remote) && remote.Op == "remote error": // a TLS alert: the server has rejected ours
 		return nil, ozerr.New(ozerr.AdminKeyRefused, "the server has a different admin key: %v", remote.Err)
 	case err != nil:
 		return nil, err
@@ -151,6 +155,7 @@ func (c *Credentials) Server(nc net.Conn) (net.Conn, error) {
 	return sc, nil
 }
 
+// accept is the server's side of the handshake: prefaces in plain text, and then TLS, all within secureTimeout.
 func (c *Credentials) accept(nc net.Conn) (net.Conn, error) {
 	if err := nc.SetDeadline(time.Now().Add(secureTimeout)); err != nil {
 		return nil, err
@@ -165,6 +170,7 @@ func (c *Credentials) accept(nc net.Conn) (net.Conn, error) {
 	if err := sc.Handshake(); err != nil {
 		return nil, err
 	}
+	// A second preface, inside TLS, tells the client that its certificate was accepted.
 	if _, err := sc.Write(preface(modeSecure)); err != nil {
 		return nil, err
 	}
