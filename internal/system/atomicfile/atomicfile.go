@@ -24,6 +24,8 @@ func Sync(path string) error {
 // away all files in the directory. A parent without read permission cannot be synced, and is skipped.
 func MkdirAll(dir string, mode fs.FileMode) error {
 	parent := filepath.Dir(filepath.Clean(dir))
+	// The recursion ends at a path that is not missing, or at the root. os.MkdirAll then reports what is wrong, if
+	// anything.
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || parent == dir {
 		return os.MkdirAll(dir, mode)
 	}
@@ -52,6 +54,7 @@ func ReplaceFile(path string, data []byte, sync func(path string) error) error {
 	return ballast.Retry(path, func() error { return replaceFile(path, data, sync) })
 }
 
+// replaceFile writes and syncs a temporary file, renames it to path, and syncs the directory.
 func replaceFile(path string, data []byte, sync func(path string) error) error {
 	temp := path + ".tmp"
 	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
@@ -84,7 +87,7 @@ func CreateFile(path string, data []byte) (created bool, err error) {
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return false, err
 	}
-	err = os.Link(f.Name(), path)
+	err = os.Link(f.Name(), path) // unlike a rename, a link never replaces an existing file
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return false, err
 	}

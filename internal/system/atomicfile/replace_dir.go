@@ -14,7 +14,7 @@ func ReplaceDir(dir, newDir string) error {
 	if filepath.Dir(filepath.Clean(dir)) != filepath.Dir(filepath.Clean(newDir)) {
 		return fmt.Errorf("replace %s: %s is not beside it", dir, newDir)
 	}
-	if err := RecoverDir(dir); err != nil {
+	if err := RecoverDir(dir); err != nil { // an earlier call may have been interrupted
 		return err
 	}
 	if err := os.Rename(dir, oldDir(dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -26,11 +26,11 @@ func ReplaceDir(dir, newDir string) error {
 	if err := Sync(filepath.Dir(dir)); err != nil {
 		return err
 	}
-	return RecoverDir(dir)
+	return RecoverDir(dir) // removes the old directory
 }
 
-// RecoverDir completes an interrupted ReplaceDir. If only the first rename was done, it undoes it.
-// If both were done, it removes the old directory.
+// RecoverDir cleans up after ReplaceDir, which renames dir to dir.old, and then the new directory to dir. If only the
+// first rename was done, RecoverDir undoes it. If both were done, it removes dir.old.
 func RecoverDir(dir string) error {
 	if _, err := os.Lstat(oldDir(dir)); err != nil {
 		if errors.Is(err, fs.ErrNotExist) {

@@ -38,7 +38,8 @@ func Keep(dir string) {
 	KeepIn(root)
 }
 
-// KeepIn is Keep for an open folder.
+// KeepIn creates or refills the ballast file in an open folder, if the disk has plenty of space. It ignores errors,
+// because a server works without ballast.
 func KeepIn(root *os.Root) {
 	f, err := root.OpenFile(Name, os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
@@ -56,7 +57,9 @@ func KeepIn(root *os.Root) {
 	if allocated(f) >= wanted || !hasPlentyOfSpace {
 		return
 	}
-	if f.Truncate(0) == nil { // shrink has given the file a length
+	// The space is allocated beyond the end of an empty file, so that it adds nothing to a copy of the folder. A file
+	// that was partly used has a length, which is reset first.
+	if f.Truncate(0) == nil {
 		allocate(f, wanted)
 	}
 }
@@ -89,8 +92,9 @@ func Retry(path string, write func() error) error {
 	}
 }
 
-// Release frees some of the nearest ballast for a write to the file at path, and reports whether there was any.
-// failures counts the earlier calls for the same write.
+// Release frees some space for a write to path that has failed on a full disk, and reports whether it could. It shrinks
+// the nearest ballast file in the folders above path. failures counts the earlier calls for the same write, each of
+// which doubles the amount.
 func Release(path string, failures int) bool {
 	const maxDoublings = 6 // up to 1 MiB at a time, because another program may take what is freed
 	step := int64(firstStep) << min(failures, maxDoublings)
@@ -113,8 +117,8 @@ func shrink(path string, bytes int64) bool {
 	if unix.Flock(int(f.Fd()), unix.LOCK_EX) != nil {
 		return false
 	}
-	// Only a truncation to a shorter length frees space, and ext4 hands that space out only after a sync.
-	// An unused file has the length 0, so it is first extended over its allocated bytes.
+	// The space of unused ballast lies beyond the end of an empty file. Only a truncation to a shorter length frees
+	// space, so the file is first extended over its allocated bytes. ext4 hands the space out only after a sync.
 	before := allocated(f)
 	err = errors.Join(f.Truncate(before), f.Truncate(max(before-bytes, 0)), f.Sync())
 	return err == nil && allocated(f) < before

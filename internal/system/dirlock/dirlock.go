@@ -104,9 +104,9 @@ func (l *Lock) Check() error {
 // Watch watches the lock file until Release, see the function Watch. Call it at most once.
 func (l *Lock) Watch(lost func(error)) { l.stop = Watch(l.file, lost) }
 
-// Watch calls lost, in a goroutine that stop ends, if another file takes the place of the open lock file. This
-// happens if a disk is mounted over its directory after the start. What the process then writes damages the data on
-// that disk, so lost must be End, or a replacement in tests.
+// Watch checks every second, until stop is called, whether another file has taken the path of the open lock file, and
+// then calls lost. This happens if a disk is mounted over the directory after the start. Further writes would damage
+// the data on that disk, so lost must end the process, as End does.
 func Watch(file *os.File, lost func(error)) (stop func()) {
 	stopped := make(chan struct{})
 	watching := sync.WaitGroup{}

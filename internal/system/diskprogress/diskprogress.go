@@ -76,8 +76,9 @@ func (w *Watch) Last(device uint64) time.Time {
 	return w.progress
 }
 
-// observe compares the counters with the previous sample. A device with time to spare does not explain why an operation
-// is waiting, so its work is not progress.
+// observe takes a sample from stat, the content of the device's stat file in /sys. It records progress if the device is
+// saturated and has completed requests since the previous sample. If a device has time to spare, a waiting operation is
+// stuck rather than queued, so the other work of that device does not count.
 func (w *Watch) observe(now time.Time, stat string) {
 	var reads, writes, inFlight, busyMs, other uint64
 	_, err := fmt.Sscan(stat, &reads, &other, &other, &other, &writes, &other, &other, &other, &inFlight, &busyMs)

@@ -48,6 +48,7 @@ func FindBad(top string) error {
 	})
 }
 
+// hasBadSector reads a file up to its end or its first error, and reports whether it has met a bad sector.
 func hasBadSector(path string) bool {
 	f, err := os.Open(path)
 	if err != nil {

@@ -36,7 +36,7 @@ func (r *Reader) FoundBadSector() bool { return r.found.Load() }
 // ReadAt implements io.ReaderAt. The error is EIO only if the disk does not answer.
 //
 // Invariant: a sector counts as bad only if it has failed twice, and the disk has answered after each failure. So one
-// outage of the disk, however long, never passes for damage. But see diskAnswers for the smallest files.
+// outage of the disk, however long, never passes for damage. Files of one sector are the exception.
 func (r *Reader) ReadAt(p []byte, off int64) (int, error) {
 	n, failure := r.file.ReadAt(p, off)
 	if !errors.Is(failure, syscall.EIO) {
@@ -71,7 +71,8 @@ func (r *Reader) diskAnswers(size int64) bool {
 	if size <= Size {
 		return true
 	}
-	// The first, the last and the second sector are no holes, which could be read without the disk.
+	// These are the first, the last and the second sector. Any other may be a hole, which reads well even on a dead
+	// disk.
 	for _, at := range []int64{0, size - 1, Size} {
 		if _, err := r.file.ReadUncached(make([]byte, 1), at); err == nil {
 			return true

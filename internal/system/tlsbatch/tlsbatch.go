@@ -35,17 +35,19 @@ func (c *Conn) isCrowded() bool { return c.Crowded != nil && c.Crowded() }
 // Read receives records. During a large transfer, it reads ahead by one batch.
 func (c *Conn) Read(p []byte) (int, error) {
 	if c.received == nil {
+		// Reading ahead pays only if the last read suggests that more is waiting, and needs memory to spare.
 		if !c.streaming || c.isCrowded() {
 			return c.receive(p)
 		}
 		batch := c.emptyBuffer()
 		spare := batch.AvailableBuffer()
 		n, err := c.receive(spare[:cap(spare)])
-		if n == 0 { // a connection that returns an error together with bytes returns that error again
+		// An error that comes together with bytes is dropped, because the next read returns it again.
+		if n == 0 {
 			c.Buffers.Put(batch)
 			return 0, err
 		}
-		batch.Write(spare[:n])
+		batch.Write(spare[:n]) // the bytes are in the buffer's memory already, so this sets its length
 		c.received = batch
 	}
 	n := copy(p, c.received.Next(len(p)))
@@ -75,9 +77,12 @@ func (c *Conn) emptyBuffer() *bytes.Buffer {
 //
 // The last record sends the last batch. So only a call of secure.Write ever blocks, which secure.Close can interrupt.
 func (c *Conn) WriteRecords(secure *tls.Conn, p []byte) (int, error) {
+	// A single record needs no batch, and a crowded server has no memory for one.
 	if len(p) <= recordBytes || c.isCrowded() {
 		return secure.Write(p)
 	}
+	// secure passes each record to c.Write, which collects records while c.more is set. So the last record is written
+	// separately, without the flag, and flushes the batch.
 	c.more.Store(true)
 	lastRecordStart := (len(p) - 1) / recordBytes * recordBytes
 	n, err := secure.Write(p[:lastRecordStart])
@@ -91,7 +96,7 @@ func (c *Conn) WriteRecords(secure *tls.Conn, p []byte) (int, error) {
 
 // Write sends a record, or adds it to the batch.
 func (c *Conn) Write(record []byte) (int, error) {
-	more := c.more.Load()
+	more := c.more.Load() // WriteRecords has announced further records
 	if c.held == nil {
 		if !more {
 			return c.Conn.Write(record)

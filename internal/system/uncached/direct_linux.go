@@ -20,19 +20,20 @@ func evict(f *os.File) {
 	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) // a hint
 }
 
-// readDirect reads through a second descriptor. The file may have another name by now, or none.
+// readDirect reads with O_DIRECT through a second descriptor, so that the mode of f stays as it is. It opens the file
+// through /proc, because the file may have been renamed or deleted.
 func readDirect(f *os.File, buffer []byte, off int64) (int, error) {
 	raw, err := f.SyscallConn()
 	if err != nil {
 		return 0, err
 	}
-	var direct int
-	closed := raw.Control(func(fd uintptr) {
-		direct, err = unix.Open(fmt.Sprintf("/proc/self/fd/%d", fd), unix.O_RDONLY|unix.O_DIRECT|unix.O_CLOEXEC, 0)
+	var directFD int
+	controlErr := raw.Control(func(fd uintptr) {
+		directFD, err = unix.Open(fmt.Sprintf("/proc/self/fd/%d", fd), unix.O_RDONLY|unix.O_DIRECT|unix.O_CLOEXEC, 0)
 	})
-	if err := cmp.Or(closed, err); err != nil {
+	if err := cmp.Or(controlErr, err); err != nil {
 		return 0, err
 	}
-	defer unix.Close(direct)
-	return unix.Pread(direct, buffer, off)
+	defer unix.Close(directFD)
+	return unix.Pread(directFD, buffer, off)
 }
