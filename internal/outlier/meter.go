@@ -44,7 +44,7 @@ type meter struct {
 	behindFor         time.Duration // without interruption
 
 	busy         float64 // seconds in which at least one call was running
-	lately       float64 // like busy, but fades even if there are few calls
+	recentBusy   float64 // like busy, but fades even if there are few calls
 	waited       float64 // seconds, added up over all calls
 	calls, bytes float64 // completed
 }
@@ -54,7 +54,7 @@ func (m *meter) advance(now time.Time) {
 	if m.running > 0 {
 		elapsed := now.Sub(m.updated).Seconds()
 		m.busy += elapsed
-		m.lately += elapsed
+		m.recentBusy += elapsed
 		m.waited += elapsed * float64(m.running)
 	}
 	m.updated = now
@@ -62,8 +62,8 @@ func (m *meter) advance(now time.Time) {
 
 // fade lowers the weight of the calls so far. It is called once in each interval.
 func (m *meter) fade() {
-	const kept = 1 - 1.0/memory
-	m.lately *= kept
+	const kept = 1 - 1.0/memory // four fifths, with a memory of five intervals
+	m.recentBusy *= kept
 	if m.calls > leastCalls { // a few long calls say little about a speed, so the last leastCalls do not fade
 		m.busy *= kept
 		m.waited *= kept
@@ -75,10 +75,13 @@ func (m *meter) fade() {
 // delaysCallers reports whether the node is slow enough to matter, whatever the others do.
 func (m *meter) delaysCallers() bool {
 	waited := m.waited
-	if m.Kind == Reads { // many readers queue before a healthy hard disk too, while others answer from their caches
+	// m.waited adds up the time of all calls, whereas m.busy counts overlapping calls once. Reads are judged by the
+	// latter, because many readers queue before a healthy hard disk too.
+	if m.Kind == Reads {
 		waited = m.busy
 	}
-	if m.lately < leastBusy*memory*interval.Seconds() {
+	// m.recentBusy covers about five intervals (memory). The node must have been busy for half of them (leastBusy).
+	if m.recentBusy < leastBusy*memory*interval.Seconds() {
 		return false // callers seldom wait for it
 	}
 	hasHighLatency := waited > m.calls*goodLatency.Seconds()
@@ -105,8 +108,9 @@ func (m *meter) answersLate(other *meter) bool {
 	return inFlight < TestBytes && m.waited*other.calls > slowFactor*other.waited*m.calls
 }
 
-// typical returns the median of the meters with which m can be compared, or nil if there are none. A node behind a
-// link is not compared with nodes on the caller's machine, because the caller's own link may be the limit.
+// typical returns the meter of another node with the median time per call, among those that have recently answered
+// calls of the same kind as m. It returns nil if there is none. A remote node is not compared with nodes on the
+// caller's machine, because the caller's own network link may be what slows it down.
 func (m *meter) typical(all map[Source]*meter) *meter {
 	var others []*meter
 	for _, o := range all {

@@ -83,7 +83,7 @@ func (w *Watch) Begin(s Source) Call {
 		m = &meter{Source: s}
 		w.meters[s] = m
 	}
-	m.advance(time.Now())
+	m.advance(time.Now()) // accounts for the time so far, before the number of calls changes
 	m.running++
 	if w.timer == nil {
 		w.timer = time.AfterFunc(interval, w.compare)
@@ -93,7 +93,7 @@ func (w *Watch) Begin(s Source) Call {
 
 // End records the end of a call with so many bytes. Of a call without success, only the time counts.
 func (c Call) End(bytes int, success bool) {
-	if c.watch == nil {
+	if c.watch == nil { // the zero Call measures nothing
 		return
 	}
 	c.watch.mu.Lock()
@@ -104,7 +104,7 @@ func (c Call) End(bytes int, success bool) {
 	if success {
 		m.calls++
 		m.bytes += float64(bytes)
-		m.answered = m.updated
+		m.answered = m.updated // which advance has set to now
 	}
 }
 
@@ -117,7 +117,7 @@ func (w *Watch) compare() {
 	}
 	for source, m := range w.meters {
 		if m.running > 0 {
-			m.advance(time.Now())
+			m.advance(time.Now()) // the time of unfinished calls counts too
 		} else if time.Since(m.updated) > idleAfter {
 			delete(w.meters, source)
 		}
@@ -131,7 +131,7 @@ func (w *Watch) compare() {
 	}
 	w.review()
 	if len(w.meters) == 0 {
-		w.timer = nil
+		w.timer = nil // the next call of Begin starts it again
 		return
 	}
 	w.timer.Reset(interval)
@@ -155,7 +155,8 @@ func (w *Watch) judge(m *meter) {
 	if m.behindFor <= slowAfter {
 		return
 	}
-	// Slow reads, and late answers alone, can have other causes: see confirm.
+	// Reads differ in their work, and calls that are only late may have waited for each other. In these cases, confirm
+	// first gives both nodes the same test.
 	needsTest := m.Kind == Reads || !m.isBehind(typical)
 	if needsTest {
 		m.behindFor = 0

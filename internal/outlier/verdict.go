@@ -27,26 +27,28 @@ const (
 type verdict struct {
 	evidence       *meter
 	typical        string        // the node that gets the same tests
-	best           time.Duration // of the recent tests of typical nodes, which have other work too
+	baseline       time.Duration // of the recent tests of typical nodes, which have other work too
 	passed, needed int
 	tested         time.Time // when the last test began, or calls last showed the node to be slow
 }
 
-func (v *verdict) holds() bool { return v.passed < v.needed }
+func (v *verdict) isSlow() bool { return v.passed < v.needed }
 
-// declareSlow begins or renews a verdict. w.mu is held.
+// declareSlow records that the node of m is slow, until it has passed v.needed tests. typical is the id of the node
+// with which the tests compare it. w.mu is held.
 func (w *Watch) declareSlow(m *meter, typical string) {
 	v := w.verdicts[m.Node]
 	if v == nil {
-		v = &verdict{needed: fewestPasses, best: testTimeout}
+		v = &verdict{needed: fewestPasses, baseline: testTimeout}
 		w.verdicts[m.Node] = v
-	} else if !v.holds() { // a relapse: some faults show only under load, so the node has to pass more tests
+	} else if !v.isSlow() { // a relapse: some faults show only under load, so the node has to pass more tests
 		v.needed = min(relapseFactor*v.needed, mostPasses)
 	}
 	v.evidence = m
 	v.typical = typical
 	v.passed = 0
-	v.tested = time.Now() // a test would only lengthen the backlog
+	// This postpones the next test, which would now only add to the backlog of the slow node.
+	v.tested = time.Now()
 }
 
 // confirm tests a typical node and the suspect node of m, and declares the suspect slow if its test takes much longer.
@@ -69,10 +71,10 @@ func (w *Watch) confirm(m *meter, typical string) {
 func (w *Watch) review() {
 	var slow []string
 	for id, v := range w.verdicts {
-		if v.holds() {
+		if v.isSlow() {
 			slow = append(slow, id)
 			w.testIfDue(id, v)
-		} else if time.Since(v.tested) > relapseIn {
+		} else if time.Since(v.tested) > relapseIn { // a recovered node is remembered this long, to notice a relapse
 			delete(w.verdicts, id)
 		}
 	}
@@ -93,9 +95,11 @@ func (w *Watch) isAwake(kind Kind) bool {
 
 // testIfDue starts the next test of a slow node in the background. w.mu is held.
 func (w *Watch) testIfDue(id string, v *verdict) {
+	// While the store is idle there are no tests, so that its disks can sleep.
 	if time.Since(v.tested) < testEvery || !w.isAwake(v.evidence.Kind) {
 		return
 	}
+	// The test compares with the node that is typical now, or else with the last one.
 	if m := v.evidence.typical(w.meters); m != nil {
 		v.typical = m.Node
 	}
@@ -116,9 +120,9 @@ func (w *Watch) retest(id, typical string, v *verdict) {
 	defer w.mu.Unlock()
 	if usual > 0 {
 		// The baseline rises by at most an eighth per test, because the typical node may only be busy with other work.
-		v.best = min(v.best+v.best/8, usual)
+		v.baseline = min(v.baseline+v.baseline/8, usual)
 	}
-	isNearBaseline := usual > 0 && took < wellFactor*v.best
+	isNearBaseline := usual > 0 && took < wellFactor*v.baseline
 	if took < goodTest || isNearBaseline {
 		v.passed++
 	} else {
