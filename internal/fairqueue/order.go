@@ -31,20 +31,21 @@ func (q *Queue) serve() {
 	for {
 		cq := q.next(allClasses)
 		if cq != nil && !q.fits(cq, cq.waiters[0].n) {
-			cq = q.next(smallClasses) // only these may pass, so that free units build up for the request
+			// The request whose turn it is does not fit yet. Only small requests may overtake it, or it could starve.
+			cq = q.next(smallClasses)
 		}
 		if cq == nil || !q.fits(cq, cq.waiters[0].n) {
 			return
 		}
 		w := cq.waiters[0]
 		w.granted <- q.grant(cq, w.n)
-		if !w.paused {
+		if !w.paused { // work that only resumes after Yield is no progress for those who wait in Admit
 			cq.served = time.Now()
 		}
 		// The class goes to the back, so that equal classes take turns.
-		q.endTurn(cq)
+		q.removeFromTurns(cq)
 		q.turns = append(q.turns, cq)
-		q.remove(cq, 0)
+		q.remove(cq, 0) // w, the first waiter
 	}
 }
 
@@ -54,7 +55,8 @@ const (
 	allClasses   = false
 )
 
-// next returns the queue whose turn it is, or nil if all have used up their shares.
+// next returns the waiting class that holds the fewest units, among those whose first waiter would stay within the
+// share of the class. It returns nil if there is none. Of equal classes, the first in q.turns wins.
 func (q *Queue) next(onlySmall bool) (best *classQueue) {
 	for _, cq := range q.turns {
 		if onlySmall && !cq.Small {
@@ -78,12 +80,12 @@ func (q *Queue) grant(cq *classQueue, n int64) *Grant {
 // insert puts a waiter into a queue at position i.
 func (q *Queue) insert(cq *classQueue, i int, w *waiter) {
 	cq.waiters = slices.Insert(cq.waiters, i, w)
-	if len(cq.waiters) == 1 {
+	if len(cq.waiters) == 1 { // with its first waiter, the class begins to take turns
 		q.turns = append(q.turns, cq)
 	}
 	q.waiting++
 	if q.waiting == 1 {
-		q.since = time.Now()
+		q.since = time.Now() // for Stats: a period with waiters begins
 	}
 }
 
@@ -91,19 +93,20 @@ func (q *Queue) insert(cq *classQueue, i int, w *waiter) {
 func (q *Queue) remove(cq *classQueue, i int) {
 	cq.waiters = slices.Delete(cq.waiters, i, i+1)
 	if len(cq.waiters) == 0 {
-		q.endTurn(cq)
+		q.removeFromTurns(cq)
 	}
 	q.waiting--
 	if q.waiting == 0 {
-		q.saturated += time.Since(q.since)
+		q.saturated += time.Since(q.since) // for Stats: a period with waiters ends
 	}
 }
 
-func (q *Queue) endTurn(cq *classQueue) {
+func (q *Queue) removeFromTurns(cq *classQueue) {
 	q.turns = slices.DeleteFunc(q.turns, func(other *classQueue) bool { return other == cq })
 }
 
-// release frees n units of a class, or borrowed units if cq is nil.
+// release frees n units, and serves the waiters that fit now. cq is the class that has held the units, or nil if they
+// count for no class.
 func (q *Queue) release(cq *classQueue, n int64) {
 	q.used -= n
 	if cq != nil {

@@ -18,12 +18,14 @@ const pausedPerRunning = 4
 func (g *Grant) Yield(ctx context.Context, keep int64) error {
 	q := g.queue
 	w := q.pause(g, keep)
-	if w == nil {
+	if w == nil { // a pause would help nobody, or is not safe
 		return nil
 	}
 	rest, err := q.await(ctx, g.class, w)
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	// During the pause, the kept units have counted in q.kept and for no class. Now they are freed, or return to the
+	// class.
 	q.kept -= keep
 	if err != nil {
 		q.release(nil, keep)
@@ -41,7 +43,8 @@ func (q *Queue) pause(g *Grant, keep int64) *waiter {
 	switch {
 	case q.waiting == 0, keep >= g.n: // nobody would gain anything
 		return nil
-	case slices.ContainsFunc(q.turns, func(cq *classQueue) bool { return cq.Slow }): // it would not give the units back
+	// A waiter of a slow class would hold the units for as long as its client likes.
+	case slices.ContainsFunc(q.turns, func(cq *classQueue) bool { return cq.Slow }):
 		return nil
 	case q.kept+keep > q.capacity/2: // paused grants could block each other
 		return nil
@@ -49,6 +52,7 @@ func (q *Queue) pause(g *Grant, keep int64) *waiter {
 	cq := g.class
 	w := &waiter{n: g.n - keep, paused: true, granted: make(chan *Grant, 1)}
 	q.insert(cq, cq.positionAfterTurn(g.n), w)
+	// The kept units move from the class to q.kept, and the others become free.
 	g.n = 0
 	q.kept += keep
 	cq.held -= keep
@@ -56,7 +60,9 @@ func (q *Queue) pause(g *Grant, keep int64) *waiter {
 	return w
 }
 
-// positionAfterTurn returns the position at which a grant of n units waits. It never passes another paused grant.
+// positionAfterTurn returns where in the queue a grant of n units waits after it has yielded. It lets pausedPerRunning
+// waiters go first for each running grant, so its pause lasts a few turns however long the queue is. But it stays
+// behind all grants that have paused earlier.
 func (cq *classQueue) positionAfterTurn(n int64) int {
 	running := int(cq.held / n) // grants of the class, if all have this size
 	position := min(pausedPerRunning*running, len(cq.waiters))
