@@ -50,7 +50,8 @@ func Whole(sums []uint32, unit, length int64) uint32 {
 	if last == 0 {
 		return sums[0]
 	}
-	// This is Combine for each unit, except that the full units share one computation of the shift.
+	// The CRC of A followed by B is the CRC of A, shifted by the length of B, XOR the CRC of B. All full units share
+	// one shift, and Combine computes that of the last unit.
 	unitShift := ring.Shift(uint64(unit))
 	crc := uint64(sums[0])
 	for _, sum := range sums[1:last] {

@@ -19,7 +19,8 @@ func NewRing(size int, poly uint64) *Ring {
 	return r
 }
 
-// Multiply returns a·b.
+// Multiply returns the product of two polynomials modulo that of the CRC, by long multiplication with XOR as addition.
+// The bits are reversed: the top bit, r.one, stands for x^0, and each lower bit for the next power.
 func (r *Ring) Multiply(a, b uint64) (product uint64) {
 	for bit := r.one; bit != 0; bit >>= 1 {
 		if a&bit != 0 {
@@ -32,7 +33,8 @@ func (r *Ring) Multiply(a, b uint64) (product uint64) {
 	return product
 }
 
-// Shift returns x^(8n): multiplying by it has the effect of n zero bytes.
+// Shift returns the polynomial x^(8n). Multiplying a CRC by it has the effect of n further zero bytes. It is the
+// product of precomputed shifts: for n = 5, of those by 1 and by 4 bytes.
 func (r *Ring) Shift(n uint64) uint64 {
 	shift := r.one
 	for k := 0; n != 0; k++ { // bit k of n stands for a shift by 2^k bytes
