@@ -61,7 +61,8 @@ type pending struct {
 	obstacle Obstacle // as far as the container alone shows it
 }
 
-// noteBacklog adds a container to the work that it needs.
+// noteBacklog adds a container to the backlog of each kind of work that it needs: restore, removal, rebuild or
+// conversion. A container without blocks in use needs none.
 func (a *assessment) noteBacklog(s *survey, c *evaluation.Container, v evaluation.Verdict) {
 	if !c.Listed || v.Health == evaluation.Empty {
 		return
@@ -80,8 +81,9 @@ func (a *assessment) noteBacklog(s *survey, c *evaluation.Container, v evaluatio
 		add(ompb.WorkRestore, c.Info.UsedBytes, nil)
 		return
 	}
-	lost, leaving := lostAndLeaving(c)
+	lost, leaving := lostAndLeaving(c) // ids of datanodes
 	isShort := v.Health == evaluation.UnderReplicated || v.LostWhileOpen
+	// A leaving datanode makes its containers under-replicated too, but that counts as a removal, not as a rebuild.
 	isOnlyMoved := len(leaving) > 0 && len(lost) == 0
 	needsRebuild := isShort && !isOnlyMoved
 	if len(leaving) > 0 {
@@ -94,6 +96,7 @@ func (a *assessment) noteBacklog(s *survey, c *evaluation.Container, v evaluatio
 		bytes, _ := c.Size()
 		b := add(ompb.WorkConversion, bytes, nil)
 		// The encoding of a few containers that have just closed is routine, which the status does not show.
+		// A conversion is shown if it changes an existing encoding or is overdue, or if many containers are waiting.
 		isOverdue := s.at.Sub(time.Unix(0, c.Info.ModifiedNs)) > s.cfg.EncodeAfter+routineDelay
 		isFresh := c.Info.Encoding == nil && !isOverdue
 		if !isFresh || len(b.containers) >= len(s.datanodes)+routineQueue {
@@ -115,6 +118,8 @@ func (a *assessment) backlogOf(kind string) *backlog {
 // arrivedBytes returns what running orders have written of new replicas and shards. Many large containers are copied at
 // the same time, so it can take minutes until one of them is complete.
 func arrivedBytes(c *evaluation.Container) (sum uint64) {
+	// A new replica or shard becomes a member of the replica set only when it is complete. Busy means that it has an
+	// order.
 	for _, r := range c.Replicas {
 		if r.Busy && !r.Member {
 			sum += r.Report.GetUsedBytes()
@@ -168,6 +173,7 @@ func (s *survey) obstacleOf(kind string, c *evaluation.Container, v evaluation.V
 	case isConversion && v.Waits == evaluation.ForDatanodes:
 		return NoSpace
 	case isConvertedSoon && s.cluster.LacksSpare(c, v):
+		// Without a spare datanode only the conversion helps, and the container was closed too recently for that.
 		return JustClosed
 	}
 	return NoObstacle
@@ -177,6 +183,7 @@ func (s *survey) obstacleOf(kind string, c *evaluation.Container, v evaluation.V
 func (a *assessment) countDone(last *assessment) {
 	for kind, b := range a.backlogs {
 		before := last.backlogs[kind]
+		// Progress is counted only once the work is notable, which means more than routine. It then stays notable.
 		if before == nil || !before.isNotable {
 			continue
 		}
@@ -189,8 +196,8 @@ func (a *assessment) countDone(last *assessment) {
 	}
 }
 
-// Backlogs returns the unfinished work by the kinds of ompb.Work, as of the last round. silent is the result of
-// UntilRebuild.
+// Backlogs returns the unfinished work by the kinds of ompb.Work, as of the last round. It leaves out routine work. The
+// keys of silent are the datanodes that do not answer, but do not count as dead yet.
 func (m *Manager) Backlogs(silent map[string]time.Duration) map[string]Backlog {
 	last := m.last.Load()
 	isSilent := func(node string) bool {
@@ -217,7 +224,8 @@ func (m *Manager) Backlogs(silent map[string]time.Duration) map[string]Backlog {
 				p.obstacle = NoSpace
 			case failures[id] != "":
 				p.obstacle = FailedOrder
-				sum.Failure = max(sum.Failure, failures[id]) // any one, but the same in each status
+				// Of several reasons, max picks the same one each time, whatever the order of the map.
+				sum.Failure = max(sum.Failure, failures[id])
 			case last.forecast.AwaitsMachine[id]:
 				p.obstacle = AbsentMachine
 			case last.forecast.WithoutTarget[id]:
@@ -232,7 +240,8 @@ func (m *Manager) Backlogs(silent map[string]time.Duration) map[string]Backlog {
 	return all
 }
 
-// byContainer returns the containers that are being copied, and why others have to wait after a failed order.
+// byContainer returns the containers that are being copied, and why others have to wait after a failed order. An order
+// does not count as copying if isSilent is true for its datanode.
 func (r *running) byContainer(isSilent func(string) bool) (copying map[uint64]bool, failures map[uint64]string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -244,15 +253,17 @@ func (r *running) byContainer(isSilent func(string) bool) (copying map[uint64]bo
 		}
 	}
 	for at, f := range r.failures {
-		if r.now().Before(f.until.Add(r.cfg.Interval)) { // the next attempt needs a round
-			failures[at.container] = max(failures[at.container], f.reason) // any one, but the same in each status
+		// The delay ends at f.until, but the order is repeated only in the next round, up to an Interval later.
+		if r.now().Before(f.until.Add(r.cfg.Interval)) {
+			// Of several reasons, max picks the same one each time, whatever the order of the map.
+			failures[at.container] = max(failures[at.container], f.reason)
 		}
 	}
 	return copying, failures
 }
 
-// UntilRebuild returns the silent datanodes whose data are not rebuilt yet, each with the time until it counts as dead.
-// unreachable has those that have just failed a probe, which shows a loss long before the datanode is stale.
+// UntilRebuild returns the silent datanodes whose rebuild has not begun yet, each with the time until it counts as
+// dead. unreachable has those that have just failed a probe, which shows a loss long before the datanode is stale.
 func (m *Manager) UntilRebuild(unreachable map[string]bool) map[string]time.Duration {
 	last := m.last.Load()
 	silent := map[string]time.Duration{}

@@ -139,7 +139,8 @@ const (
 	urgentCheck  = true
 )
 
-// begin starts a check of each container. The check is urgent if a replica is known to be incomplete.
+// begin schedules a check of each container, which compares its replicas or shards with om's list of blocks. urgent
+// means that a replica is known to be incomplete. backup is a further source of blocks, or nil.
 func (d *damage) begin(containers []uint64, urgent bool, backup *commonpb.Node) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

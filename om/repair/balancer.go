@@ -100,9 +100,9 @@ func (b *balancer) request(now time.Time, offers *planner.Offers) *planner.Balan
 	return &planner.Balance{Offers: offers, Threshold: b.threshold, Bytes: b.budget}
 }
 
-// proceed subtracts the ordered bytes from the budget. If nothing is left to move, it stops the balancer or
-// finishes the iteration. The next iteration begins at the time next.
-func (b *balancer) proceed(o planner.Outcome, next time.Time, log zerolog.Logger) {
+// proceed records the outcome of one round: it subtracts the ordered bytes from the budget of the iteration. If nothing
+// more can be moved (o.Idle), it stops the balancer, or pauses it until nextIteration with a new budget.
+func (b *balancer) proceed(o planner.Outcome, nextIteration time.Time, log zerolog.Logger) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.budget -= o.Ordered
@@ -116,7 +116,7 @@ func (b *balancer) proceed(o planner.Outcome, next time.Time, log zerolog.Logger
 	case o.Idle:
 		b.iteration++
 		b.budget = b.maxBytes
-		b.pause = next
+		b.pause = nextIteration
 	}
 	if b.stopped != "" {
 		log.Info().Str("why", b.stopped).Uint64("bytes", b.moved).Uint64("containers", b.count).

@@ -41,7 +41,9 @@ type cachedResult struct {
 	need, wanted int
 }
 
-// assessChanged returns the same result as assess, but skips clean containers. Only a round may call it.
+// assessChanged assesses the containers, using the cached results of the clean ones: those that needed nothing in the
+// last round and have not changed since. withOffers also collects the containers that the balancer may move. Only a
+// round may call it.
 func (s *survey) assessChanged(withOffers bool) (*assessment, error) {
 	s.assessing.Lock()
 	defer s.assessing.Unlock()
@@ -55,12 +57,12 @@ func (s *survey) assessChanged(withOffers bool) (*assessment, error) {
 	if withOffers || !s.canReuse(cache, changed) { // the balancer moves clean containers, so it needs all of them
 		cache = &resultCache{clean: map[uint64]cachedResult{}, sum: newTally(s), dirty: map[uint64]bool{},
 			exposures: map[ompb.Scheme]int{}}
-		changed = setOf(s.view.Held())
+		changed = setOf(s.view.Held()) // all that datanodes report, for the search for unknown containers below
 		err = s.loadContainers(s.assessor(a, cache, withOffers))
 	} else {
 		a.unread = cache.invalidate(s, changed)
 		cache.dirty = map[uint64]bool{}
-		a.merge(cache.sum)
+		a.merge(cache.sum) // the counts of the containers that are still clean
 		add := s.assessor(a, cache, false)
 		for _, id := range slices.Sorted(maps.Keys(changed)) {
 			err = cmp.Or(err, s.loadContainer(id, add))
@@ -69,6 +71,7 @@ func (s *survey) assessChanged(withOffers bool) (*assessment, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Find the containers that datanodes report, but which have no row in the metadata and so were not assessed.
 	for id := range changed {
 		hasRow := cache.clean[id].share != nil || cache.dirty[id] // each assessed container is either clean or dirty
 		if !hasRow && s.view.IsHeld(id) {
@@ -94,24 +97,25 @@ func (s *survey) canReuse(cache *resultCache, changed map[uint64]bool) bool {
 	return len(changed) <= cheapLookups+len(cache.clean)
 }
 
-// changes returns the containers that were dirty or whose inputs have changed, or nil if they are unknown. The result
-// covers the log up to the returned index. touched has the containers with new reports; nil: unknown.
+// changes returns the containers whose cached results cannot be used, or nil if that is unknown and all must be
+// assessed. The result covers the raft log up to the returned index. touched has the containers with new reports from
+// datanodes, or is nil if those are unknown; changes adds to that map.
 func (s *survey) changes(cache *resultCache, touched map[uint64]bool) (ids map[uint64]bool, index uint64, err error) {
 	ids = touched
 	if cache == nil { // there is no earlier round to compare with, but the caller needs the index
 		ids = nil
 		cache = &resultCache{}
 	}
-	rows, index, err := s.catalog.changedContainers(cache.index)
-	if ids == nil || rows == nil {
+	withChangedRow, index, err := s.catalog.changedContainers(cache.index)
+	if ids == nil || withChangedRow == nil {
 		return nil, index, err
 	}
 	for _, more := range []map[uint64]bool{
-		rows,
-		cache.dirty,
-		cache.last.load.Busy, // includes the orders that the previous round gave
-		s.load.Busy,
-		s.damage.containers(),
+		withChangedRow,
+		cache.dirty,           // had no result that could be cached
+		cache.last.load.Busy,  // had an order in the previous round, or got one from it
+		s.load.Busy,           // have an order now
+		s.damage.containers(), // have a pending check
 		s.damage.failedWrites(),
 	} {
 		maps.Copy(ids, more)
@@ -161,7 +165,7 @@ func (s *survey) sameWishes(o *survey) bool {
 	if s.mixed != o.mixed {
 		return false
 	}
-	if s.mixed {
+	if s.mixed { // the buckets want different schemes, so each one matters
 		return maps.Equal(s.choices, o.choices)
 	}
 	// While all buckets want the same, it matters only whether there are any.
@@ -178,6 +182,7 @@ func (cache *resultCache) invalidate(s *survey, changed map[uint64]bool) (unread
 		if r.until <= now {
 			changed[id] = true
 		}
+		// The buckets of a container matter only if buckets want different schemes, and its own scheme follows theirs.
 		dependsOnBuckets := s.mixed && r.follows
 		if !dependsOnBuckets || changed[id] {
 			continue
@@ -188,14 +193,15 @@ func (cache *resultCache) invalidate(s *survey, changed map[uint64]bool) (unread
 	}
 	for id := range changed {
 		if r, ok := cache.clean[id]; ok {
-			cache.sum.count(r.share, -1)
+			cache.sum.count(r.share, -1) // subtracts the container from the totals
 			delete(cache.clean, id)
 		}
 	}
 	return unread
 }
 
-// note records a container that was just assessed as either clean or dirty.
+// note records a container that was just assessed. If it needs nothing, it is clean: its result and its contribution sh
+// to the counts are cached. Otherwise it is dirty, and the next round assesses it again.
 func (cache *resultCache) note(s *survey, c *evaluation.Container, v evaluation.Verdict, sh *share) {
 	id := c.Info.Id
 	if s.uncacheable || !needsNothing(c, v) {
@@ -206,6 +212,7 @@ func (cache *resultCache) note(s *survey, c *evaluation.Container, v evaluation.
 	cache.clean[id] = cachedResult{until: s.expiry(c.Info), share: sh, agreed: agreed(c), need: need, wanted: wanted}
 	cache.sum.count(sh, 1)
 	if c.Info.Encoding != nil {
+		// The result holds only while the best possible placement of this scheme stays the same.
 		cache.exposures[c.Scheme()] = c.LeastExposure
 	}
 }

@@ -18,7 +18,7 @@ import (
 // carryOut carries out a plan. After an error, it skips the other steps for the same container. bal is the balancer
 // whose moves the plan includes, or nil.
 func (s *survey) carryOut(ctx context.Context, p *plan, bal *balancer) error {
-	for _, at := range p.stale {
+	for _, at := range p.stale { // reports of bad blocks in replicas that are no longer members
 		s.damage.forget(at)
 	}
 	for _, d := range p.Irreparable {
@@ -44,7 +44,7 @@ func (s *survey) carryOut(ctx context.Context, p *plan, bal *balancer) error {
 			c.Check.Ordered[step.Node] = s.running.has(replicaOf(step))
 			c.More = c.More || !c.Check.Ordered[step.Node]
 		}
-		if !c.More {
+		if !c.More { // no order is left to give
 			s.damage.checked(c.Container, c.Check)
 		}
 	}
@@ -129,29 +129,30 @@ func verifies(s *planner.Step) bool {
 // for a conversion become members later, in switchOver.
 func (m *Manager) arrivals(ctx context.Context) error {
 	copied := m.running.copied()
-	for _, p := range inOrder(copied) {
-		t := copied[p]
-		report, known := m.view.Report(p.node, p.container, heldBy(&t.Step).id)
-		nodeHasNothing := report == nil && known
+	for _, key := range inOrder(copied) {
+		t := copied[key]
+		report, hasReportedAll := m.view.Report(key.node, key.container, heldBy(&t.Step).id)
+		nodeHasNothing := report == nil && hasReportedAll
 		if nodeHasNothing && t.Replaces == ompb.BackupNode {
-			// The backup has nothing to give, so the restore must not wait for it.
+			// The backup had no block of this container. The node replaces the backup in the replica set anyway,
+			// because the restore ends only when no container names the backup.
 			if err := m.join(ctx, t); err != nil {
 				return err
 			}
 		}
 		if nodeHasNothing && t.mayWriteNothing() {
-			m.running.cameToNothing(p, t) // no block was left, and datanodes remove empty logs
+			m.running.cameToNothing(key, t) // no block was left, and datanodes remove empty logs
 			continue
 		}
 		if report.GetState() != dnpb.ContainerState_CLOSED {
 			continue // either the replica is reported soon, or the task expires
 		}
-		if !t.Converts && m.nodes.State(p.node) == ompb.InService { // a node out of service must not join
+		if !t.Converts && m.nodes.State(key.node) == ompb.InService { // a node out of service must not join
 			if err := m.join(ctx, t); err != nil {
 				return err
 			}
 		}
-		m.running.arrived(p, t, report)
+		m.running.arrived(key, t, report)
 		if t.Balances {
 			m.lastBalancer().arrived(t.Bytes)
 		}
@@ -170,6 +171,7 @@ func (t *task) mayWriteNothing() bool {
 // container has changed meanwhile.
 func (m *Manager) join(ctx context.Context, t *task) error {
 	if t.Kind == evaluation.Copy {
+		// remove is empty if the copy replaces no member.
 		remove := slices.DeleteFunc([]string{t.Replaces}, func(id string) bool { return id == "" })
 		return m.setReplicas(ctx, t.Container, []string{t.Node}, remove)
 	}
@@ -192,17 +194,19 @@ func (m *Manager) join(ctx context.Context, t *task) error {
 func (m *Manager) switchOver(ctx context.Context, s *planner.Step) error {
 	failpoint.Hit("om/before-switch")
 	if done, err := m.setShards(ctx, s.Container, s.Encoding, s.Nodes, s.Before); !done {
-		return err
+		return err // nil if the state machine has refused the change, so that the next round plans anew
 	}
 	failpoint.Hit("om/after-switch")
-	m.missing.forget(s.Container)
-	// Blocks may have been deleted since the new replicas or shards were written.
+	m.missing.forget(s.Container) // these blocks were missing from the old members
+	// Blocks may have been deleted since the new replicas or shards were written, so a check compares them with om's
+	// list of blocks.
 	m.damage.begin([]uint64{s.Container}, routineCheck, nil)
 	m.RunSoon()
 	return nil
 }
 
-// setShards records a container's new encoding and members in the metadata, and calls replicasChanged.
+// setShards records a container's new encoding and members in the metadata, and calls replicasChanged. before is the
+// replica set that is to be replaced. If the state machine refuses the change, done is false without an error.
 func (m *Manager) setShards(ctx context.Context, container uint64, e *commonpb.Encoding,
 	nodes, before []string) (done bool, err error) {
 	set := &ompb.SetContainerShards{Container: container, Encoding: e, Nodes: nodes, Replaces: before}
@@ -217,8 +221,8 @@ func (m *Manager) setShards(ctx context.Context, container uint64, e *commonpb.E
 	}
 	m.log.Info().Uint64("container", container).Stringer("scheme", ompb.SchemeOf(e)).Strs("nodes", nodes).
 		Msg("container switched")
-	// Every member of the new set must delete the freed blocks, even a node that has already deleted them from its
-	// previous replica or shard.
+	// All nodes are passed as added, even those that were members before. Each must delete the freed blocks from its
+	// new replica or shard, although it may have deleted them from its previous one.
 	left := slices.DeleteFunc(slices.Clone(before), func(id string) bool { return slices.Contains(nodes, id) })
 	m.replicasChanged(container, nodes, left)
 	return true, nil

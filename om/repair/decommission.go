@@ -114,6 +114,7 @@ func (s *survey) silence(id string) time.Duration {
 	return s.view.Now().Sub(seen)
 }
 
+// forget removes a dead datanode without containers from the metadata and from memory.
 func (m *Manager) forget(ctx context.Context, id string) error {
 	_, err := m.propose(ctx, ompb.New(&ompb.ForgetNode{Node: id}))
 	if errors.Is(err, ozerr.InvalidRequest) {

@@ -23,8 +23,8 @@ func (a *assessment) noteWithoutRow(s *survey, container uint64) {
 	}
 }
 
-// eraseRetired orders the removal of the replicas and shards of retired containers. A datanode asks om once more before
-// it obeys.
+// eraseRetired orders the removal of the replicas and shards of retired containers. These are empty containers that om
+// has forgotten, and which a returning datanode has brought back. A datanode asks om once more before it obeys.
 func (s *survey) eraseRetired(ctx context.Context, containers []uint64) error {
 	if s.stopped.Load() {
 		return nil

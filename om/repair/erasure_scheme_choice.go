@@ -30,6 +30,7 @@ func (s *survey) permanentDatanodes() (list []fleet.Candidate) {
 	down := s.machinesDown()
 	for _, registered := range s.nodes.All() {
 		n := s.datanode(registered.Node.Id)
+		// The last round, if there was one, has found no container on this datanode that objects need.
 		isUnneeded := !last.made.IsZero() && last.needed[n.ID] == 0
 		hasDiedAlone := n.Health == fleet.Dead && !down[n.Domain]
 		isReplaced := hasDiedAlone && isUnneeded
@@ -103,15 +104,17 @@ func (s *survey) goal(c *evaluation.Container) evaluation.Goal {
 		Converting: s.load.Converts(c.Info.Id),
 		Young:      s.unchangedFor(c.Info) < s.cfg.EncodeAfter && !c.Info.InBackup(),
 	}
-	var list []wish
-	list, g.Unknown = s.wishesOf(c.Info)
-	if len(list) > 0 { // otherwise none of the container's blocks belongs to a known bucket
-		w := slices.MaxFunc(list, compareWishes) // the safest scheme that one of its buckets wants
-		// A single replica may be what its writer has asked for, so only an explicit choice changes that.
+	var wanted []wish
+	wanted, g.Unknown = s.wishesOf(c.Info)
+	if len(wanted) > 0 { // otherwise none of the container's blocks belongs to a known bucket
+		w := slices.MaxFunc(wanted, compareWishes) // the safest scheme that one of its buckets wants
+		// A single replica may be what its writer has asked for. It gets more redundancy only if a bucket has
+		// explicitly chosen a redundant scheme (raises).
 		if c.Factor > 1 || w.raises() {
 			scheme, dependsOnSpace := s.cluster.Worthwhile(c, w.scheme, s.cfg.EncodeMinSize)
 			g.Scheme = scheme
 			g.Raise = w.raises()
+			// Free space changes without any change to the container, so such a result must not be cached.
 			s.uncacheable = s.uncacheable || dependsOnSpace
 		}
 	}
@@ -121,12 +124,13 @@ func (s *survey) goal(c *evaluation.Container) evaluation.Goal {
 	return g
 }
 
-// wishesOf returns the wishes that apply to a container. unknown is true if its buckets have not been looked up yet.
+// wishesOf returns the schemes that are wanted for a container, normally one for each bucket with blocks in it. unknown
+// is true if those buckets have not been looked up yet.
 func (s *survey) wishesOf(info *ompb.ContainerInfo) (list []wish, unknown bool) {
 	switch {
 	case info.FixedScheme: // of a storage class, whatever the buckets want
 		return []wish{s.resolve(choice{info.Replication, info.Scheme})}, false
-	case len(s.choices) == 0:
+	case len(s.choices) == 0: // there are no buckets
 		return nil, false
 	case !s.mixed: // all buckets want the same
 		return []wish{s.common}, false
@@ -137,5 +141,5 @@ func (s *survey) wishesOf(info *ompb.ContainerInfo) (list []wish, unknown bool) 
 			list = append(list, s.resolve(c))
 		}
 	}
-	return list, buckets.expires.IsZero()
+	return list, buckets.expires.IsZero() // only the result of a lookup has an expiry time
 }

@@ -22,8 +22,9 @@ type wish struct {
 	chosen    bool        // the scheme was set explicitly and is not the default
 }
 
-// resolve returns the wish of a choice. fallback is the default of the cluster, which does not apply to single
-// replicas.
+// resolve turns the settings of a bucket into a concrete scheme, with the number of losses that it survives. fallback
+// is the default scheme of the cluster, which does not apply to single replicas. auto is what the scheme "auto" means
+// now.
 func (c choice) resolve(fallback string, auto ompb.Scheme) wish {
 	w := wish{tolerance: 2, chosen: c.scheme != ""} // three replicas survive two losses
 	if c.replication == ompb.ReplicationOne {
@@ -118,7 +119,7 @@ func (w *wishes) readBucketsOf(from catalog, containers []uint64, now time.Time,
 	slices.SortFunc(containers, func(a, b uint64) int {
 		return cmp.Or(w.bucketsOf(a).expires.Compare(w.bucketsOf(b).expires), cmp.Compare(a, b))
 	})
-	left := referencesPerRound
+	rowsLeft := referencesPerRound
 	for _, id := range containers {
 		buckets, rows, err := from.bucketsOf(id)
 		if err != nil {
@@ -131,8 +132,8 @@ func (w *wishes) readBucketsOf(from catalog, containers []uint64, now time.Time,
 		w.mu.Lock()
 		w.containers[id] = containerBuckets{ids: buckets, expires: now.Add(validFor)}
 		w.mu.Unlock()
-		left -= max(rows, 100) // finding the first row costs as much as reading many
-		if left <= 0 {
+		rowsLeft -= max(rows, 100) // finding the first row costs as much as reading many
+		if rowsLeft <= 0 {
 			break
 		}
 	}

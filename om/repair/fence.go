@@ -32,11 +32,12 @@ func (s *survey) unchangedFor(info *ompb.ContainerInfo) time.Duration {
 // A dead datanode that is being decommissioned is not expected to return.
 const earlyFence = 15 * time.Minute
 
-// onlyKeepsTheDead reports whether an empty container should be fenced early, so that a dead member of the replica set
-// can leave it. The living members have no blocks, so the fence refuses only commits that nobody could read.
+// onlyKeepsTheDead reports whether an empty container should be fenced early. A dead member can leave the replica set
+// only after the fence, which forbids further commits. The living members have no blocks, so the fence refuses only
+// commits that nobody could read.
 func (s *survey) onlyKeepsTheDead(info *ompb.ContainerInfo, v evaluation.Verdict) bool {
 	isKnownEmpty := v.Health == evaluation.Empty && s.ready
-	awaitsFence := !info.Fenced && !info.Preserved
+	awaitsFence := !info.Fenced && !info.Preserved // a preserved container is never fenced
 	if !isKnownEmpty || !awaitsFence {
 		return false
 	}
@@ -47,7 +48,7 @@ func (s *survey) onlyKeepsTheDead(info *ompb.ContainerInfo, v evaluation.Verdict
 		if n.Health != fleet.Dead {
 			continue
 		}
-		hasDead = hasDead || n.State != ompb.InMaintenance
+		hasDead = hasDead || n.State != ompb.InMaintenance // a node in maintenance stays a member
 		if n.State != ompb.Decommissioning {
 			wait = earlyFence // the node may only be rebooting
 		}
@@ -55,9 +56,10 @@ func (s *survey) onlyKeepsTheDead(info *ompb.ContainerInfo, v evaluation.Verdict
 	return hasDead && s.unchangedFor(info) >= wait
 }
 
-// conversionNeedsFence reports whether a container should be fenced early, because too few datanodes can take its lost
-// shards, and only a conversion restores its redundancy. The stored objects then matter more than a running upload,
-// which fails at its commit. A datanode that may only be rebooting is no such reason.
+// conversionNeedsFence reports whether a container should be fenced early, which forbids further commits of its blocks.
+// That is so if too few datanodes can take its lost shards, so that only a conversion restores its redundancy, and the
+// conversion waits for the fence. The stored objects then matter more than a running upload, which fails at its commit.
+// The fence still waits for a datanode that may only be rebooting.
 func (s *survey) conversionNeedsFence(c *evaluation.Container, v evaluation.Verdict) bool {
 	if !v.NeedsFence || !s.cluster.LacksSpare(c, v) {
 		return false
@@ -80,8 +82,8 @@ func (m *Manager) closeAndFence(ctx context.Context, container uint64) error {
 	return m.fenceOld(ctx, []uint64{container})
 }
 
-// fenceOld fences containers. Then each replica is compared with om's list, and blocks that were
-// never committed are removed from it.
+// fenceOld fences containers, so that no further block in them can be committed. Then each replica is compared with
+// om's list, and blocks that were never committed are removed from it.
 func (m *Manager) fenceOld(ctx context.Context, containers []uint64) error {
 	if len(containers) == 0 {
 		return nil
@@ -112,7 +114,8 @@ func (s *survey) isOver(c *evaluation.Container, v evaluation.Verdict) bool {
 	return !s.view.IsHeld(c.Info.Id) && len(s.mayHold(c.Info, s)) == 0
 }
 
-// forgetOver removes containers for which isOver is true from the metadata and from memory.
+// forgetOver removes containers from memory and from the metadata. Nothing must be left of them: they are empty and
+// fenced, and no datanode holds them or can bring them back.
 func (m *Manager) forgetOver(ctx context.Context, containers []uint64) error {
 	if len(containers) == 0 || m.stopped.Load() {
 		return nil

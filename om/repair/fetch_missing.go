@@ -28,11 +28,12 @@ func (s *Sought) add(container uint64, missing *missingBlocks) bool {
 // FetchMissing schedules one repair of each container with missing blocks that are not in sought, using a backup as an
 // additional source, and adds the blocks to sought. The call is cheap while nothing changes.
 func (m *Manager) FetchMissing(backup *commonpb.Node, sought *Sought) error {
+	// Two figures show a new loss: the version of the index of missing blocks, and the number of lost containers.
 	version := m.missing.version()
-	containers := m.Status().ByHealth[string(evaluation.Missing)]
+	lostContainers := m.Status().ByHealth[string(evaluation.Missing)]
 	if sought.blocks == nil {
 		sought.blocks = map[uint64]*missingBlocks{}
-	} else if version == sought.version && containers == sought.containers {
+	} else if version == sought.version && lostContainers == sought.containers {
 		return nil // nothing was lost since the last call
 	}
 	missing, err := m.findMissing()
@@ -42,7 +43,7 @@ func (m *Manager) FetchMissing(backup *commonpb.Node, sought *Sought) error {
 		}
 	}
 	sought.version = version
-	sought.containers = containers
+	sought.containers = lostContainers
 	m.RunSoon()
 	return err
 }

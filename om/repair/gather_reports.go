@@ -39,6 +39,7 @@ func (m *Manager) survey(at time.Time, states map[string]ompb.NodeState) *survey
 		ready:     true,
 		load:      m.running.load(),
 	}
+	// Copies(3) is three, or two in a store that mirrors two disks.
 	facts := planner.Facts{Datanodes: map[string]planner.Datanode{}, Replicas: m.view.Copies(3), Running: s.load}
 	for _, n := range m.nodes.All() {
 		st := m.view.Status(n.Node.Id)
@@ -48,7 +49,7 @@ func (m *Manager) survey(at time.Time, states map[string]ompb.NodeState) *survey
 			Health: st.Health,
 			State:  n.State(),
 			Free:   st.Remaining,
-			Known:  st.Full,
+			Known:  st.Full, // it has sent a full report of its containers
 		}
 		if to, changed := states[node.ID]; changed {
 			node.State = to
@@ -97,8 +98,9 @@ func (s *survey) describe(info *ompb.ContainerInfo, listed func() bool) evaluati
 		s.describeReplicated(&c, listed)
 	}
 	c.Goal = s.goal(&c)
+	// After the fence, for example, a conversion copies only the blocks that om lists.
 	convertsOnlyListed := c.OnlyListedBlocksCount() && c.Goal.Scheme != c.Scheme()
-	// Converting a container without listed blocks would produce nothing, and would keep the check from removing the
+	// If om lists none, the conversion is dropped. It would produce nothing, and would keep the check from removing the
 	// unlisted blocks.
 	if convertsOnlyListed && !listed() {
 		c.Goal.Scheme = c.Scheme()
@@ -107,6 +109,7 @@ func (s *survey) describe(info *ompb.ContainerInfo, listed func() bool) evaluati
 }
 
 // describeReplicated adds the replicas of a container that is not encoded: its replica set, and then all other holders.
+// listed looks up whether the metadata has blocks of the container.
 func (s *survey) describeReplicated(c *evaluation.Container, listed func() bool) {
 	info := c.Info
 	isComplete := len(info.Nodes) >= c.Factor
@@ -125,11 +128,13 @@ func (s *survey) describeReplicated(c *evaluation.Container, listed func() bool)
 	}
 	hasBlocks := func(r evaluation.Replica) bool { return r.Node.Health != fleet.Dead && r.Report.GetBlocks() > 0 }
 	looksFine := isComplete && slices.ContainsFunc(c.Replicas, hasBlocks)
-	c.Listed = looksFine || listed() // the lookup in the tables matters only if something is wrong
+	// The lookup matters only if something is wrong. For a container that looks fine, the answer is assumed.
+	c.Listed = looksFine || listed()
 }
 
 // describeEncoded completes the description of an encoded container after addShards. Any whole replica of such a
-// container belongs to a conversion, and is not a member of the replica set.
+// container belongs to a conversion, and is not a member of the replica set. listed looks up whether the metadata has
+// blocks of the container.
 func (s *survey) describeEncoded(c *evaluation.Container, listed func() bool) {
 	for _, id := range s.view.Holders(c.Info.Id) {
 		if _, registered := s.datanodes[id]; registered {
@@ -143,10 +148,12 @@ func (s *survey) describeEncoded(c *evaluation.Container, listed func() bool) {
 		return !sh.Sound() || sh.Node.State != ompb.InService
 	})
 	looksFine := blocks > 0 && !anyShardAway
-	c.Listed = looksFine || listed() // the lookup in the tables matters only if something is wrong
+	// The lookup matters only if something is wrong. For a container that looks fine, the answer is assumed.
+	c.Listed = looksFine || listed()
 }
 
-// addShards adds the members of an encoded container, and the stray shards of any container.
+// addShards fills in c.Shards, the shards that the metadata names for an encoded container, and c.Strays, all other
+// shards of the container that registered datanodes report.
 func (s *survey) addShards(c *evaluation.Container) {
 	shard := func(sh fleet.Shard, member bool) evaluation.Shard {
 		r := s.held(heldKey{replicaKey{c.Info.Id, sh.Node}, sh.ID()}, sh.Report, member)
@@ -161,7 +168,7 @@ func (s *survey) addShards(c *evaluation.Container) {
 	for _, sh := range s.view.Shards(c.Info.Id) {
 		i := sh.Number
 		isOnNamedNode := i < len(c.Shards) && c.Info.Nodes[i] == sh.Node
-		if isOnNamedNode && c.Shards[i].ID() == sh.ID() {
+		if isOnNamedNode && c.Shards[i].ID() == sh.ID() { // the ID also tells shards of different encodings apart
 			c.Shards[i].Replica = shard(sh, asMember).Replica
 		} else if _, registered := s.datanodes[sh.Node]; registered {
 			c.Strays = append(c.Strays, shard(sh, asOtherHolder))
@@ -196,14 +203,15 @@ func (s *survey) replica(container uint64, node string, member bool) evaluation.
 // held describes a replica or a shard, from its report and the results of its earlier orders. member says whether the
 // container's row names the node.
 func (s *survey) held(at heldKey, report *dnpb.ContainerReport, member bool) evaluation.Replica {
-	failures, proof, compared := s.running.history(at)
+	// compared says that an order has reconciled it with om's list of blocks. That is void if it is no longer reported.
+	failures, comparedContent, compared := s.running.history(at)
 	compared = compared && report != nil
 	return evaluation.Replica{
 		Node:         s.datanode(at.node),
 		Member:       member,
 		Report:       report,
 		Compared:     compared,
-		Verified:     compared && proof == contentOf(report), // unchanged since the comparison
+		Verified:     compared && comparedContent == contentOf(report), // unchanged since the comparison
 		Partial:      s.running.isPartial(at),
 		RepairFailed: failures >= hopelessAfter,
 		Busy:         s.load.IsTaken(at.container, at.node),

@@ -37,20 +37,20 @@ type copyCount struct {
 // leastAcks is how many of three replicas must acknowledge a write.
 func (m *Manager) Copies(fresh map[string]bool, leastAcks int) ([]safety.Group, error) {
 	n := m.newCopyCount(m.survey(m.now(), nil), fresh, leastAcks)
-	groups, others, err := n.cleanCopies()
+	groups, toLookUp, err := n.cleanCopies() // from the cache of the last round
 	if err != nil {
 		return nil, err
 	}
 	add := func(info *ompb.ContainerInfo, listed func() bool) {
-		if listed() {
+		if listed() { // the container has blocks in use
 			c := n.describe(info, func() bool { return true })
 			groups = append(groups, n.copiesOf(&c))
 		}
 	}
-	if others == nil { // no cached result could be used
+	if toLookUp == nil { // no cached result could be used
 		err = m.loadContainers(add)
 	}
-	for _, id := range slices.Sorted(maps.Keys(others)) {
+	for _, id := range slices.Sorted(maps.Keys(toLookUp)) {
 		err = cmp.Or(err, m.loadContainer(id, add))
 	}
 	return groups, err
@@ -58,6 +58,8 @@ func (m *Manager) Copies(fresh map[string]bool, leastAcks int) ([]safety.Group, 
 
 // newCopyCount collects the known damage. A report of damage passes through several stages, such as a pending check and
 // a running order. The stages are read in that same order, so that a report that moves on meanwhile is not missed.
+// fresh has the datanodes whose reports are up to date. leastAcks is how many replicas have acknowledged each block at
+// least.
 func (m *Manager) newCopyCount(s *survey, fresh map[string]bool, leastAcks int) *copyCount {
 	n := &copyCount{survey: s, fresh: fresh, leastAcks: leastAcks, compared: map[string]bool{}}
 	for id := range m.compared.Range {
@@ -65,6 +67,7 @@ func (m *Manager) newCopyCount(s *survey, fresh map[string]bool, leastAcks int) 
 	}
 	n.incomplete = m.damage.pending()
 	m.running.addChecks(n.incomplete)
+	// Only an urgent check means that a replica is known to be incomplete. The others are routine.
 	maps.DeleteFunc(n.incomplete, func(_ uint64, check *planner.Check) bool { return !check.Urgent })
 	n.badBlocks = m.running.badBlocks()
 	n.failed = m.damage.failedWrites()
@@ -72,34 +75,35 @@ func (m *Manager) newCopyCount(s *survey, fresh map[string]bool, leastAcks int) 
 	return n
 }
 
-// cleanCopies returns the copies of the containers whose replicas or shards have agreed, and for which nothing has
-// changed since. others holds the containers that the caller must look up; nil means all containers.
-func (n *copyCount) cleanCopies() (groups []safety.Group, others map[uint64]bool, err error) {
+// cleanCopies returns, from the cache, the copies of the containers whose replicas or shards had the same content in
+// the last round, and for which nothing has changed since. toLookUp has the other containers, which the caller must
+// look up; nil means all containers.
+func (n *copyCount) cleanCopies() (groups []safety.Group, toLookUp map[uint64]bool, err error) {
 	n.assessing.Lock()
 	defer n.assessing.Unlock()
 	cache := n.resultCache
-	others, _, err = n.changes(cache, n.view.Touched())
-	if others == nil || err != nil {
+	toLookUp, _, err = n.changes(cache, n.view.Touched())
+	if toLookUp == nil || err != nil {
 		return nil, nil, err
 	}
 	for at := range n.badBlocks {
-		others[at.container] = true
+		toLookUp[at.container] = true
 	}
 	for id := range n.incomplete {
-		others[id] = true
+		toLookUp[id] = true
 	}
 	for id, r := range cache.clean {
-		// If a member of the replica set has not reported, look the container up, because none of its blocks may be in
-		// use any more.
+		// If a member of the replica set has not answered, the container would count as short of copies. A lookup may
+		// show that none of its blocks is in use any more, so that it does not count at all.
 		away := slices.ContainsFunc(r.nodes, func(id string) bool { return !n.fresh[id] })
-		isWorthLookup := away && len(others) < maxLookups
+		isWorthLookup := away && len(toLookUp) < maxLookups
 		if !r.agreed || isWorthLookup {
-			others[id] = true
-		} else if !others[id] {
+			toLookUp[id] = true
+		} else if !toLookUp[id] {
 			groups = append(groups, safety.Group{Copies: safety.GoodCopies(r.nodes), Need: r.need, Wanted: r.wanted})
 		}
 	}
-	return groups, others, nil
+	return groups, toLookUp, nil
 }
 
 // maxLookups limits how many clean containers Copies looks up in the metadata. The rest are assumed to be in use.
@@ -124,7 +128,8 @@ func (n *copyCount) copiesOf(c *evaluation.Container) (g safety.Group) {
 	for _, r := range members {
 		g.Copies = append(g.Copies, safety.Copy{Server: r.Node.ID, Condition: n.condition(c, r, complete)})
 	}
-	// Clients read only from members of the replica set, but other holders may be the last source for a repair.
+	// Clients read only from members of the replica set, so other holders get the zero condition, Gone. They are listed
+	// all the same, because they may be the last source for a repair.
 	for _, r := range c.Replicas {
 		if !r.Member {
 			g.Copies = append(g.Copies, safety.Copy{Server: r.Node.ID})
@@ -136,11 +141,13 @@ func (n *copyCount) copiesOf(c *evaluation.Container) (g safety.Group) {
 	return g
 }
 
-// condition returns how far a replica or shard can be relied on. complete is the result of completeContents.
+// condition returns how far a replica or shard can be relied on. complete has the content ids that are known to include
+// every acknowledged block.
 func (n *copyCount) condition(c *evaluation.Container, r evaluation.Replica, complete []contentID) safety.Condition {
+	// Known means that the node has reported all its containers. Lacks means that some blocks are on no datanode.
 	shouldBeReported := r.Node.Known && c.Info.State == dnpb.ContainerState_CLOSED
 	switch {
-	case c.Lacks && n.MissingObjectCount() > 0: // every copy lacks the lost blocks
+	case c.Lacks && n.MissingObjectCount() > 0: // objects may need the lost blocks, which every copy lacks
 		return safety.Gone
 	case c.Lacks: // the objects have not been counted yet, or have just been purged
 		return safety.Unconfirmed
@@ -157,14 +164,15 @@ func (n *copyCount) condition(c *evaluation.Container, r evaluation.Replica, com
 }
 
 // completeContents returns the content ids of the members of the replica set that are known to hold every acknowledged
-// block.
+// block. A content id stands for a set of blocks, so any replica or shard with such an id is complete.
 func (n *copyCount) completeContents(c *evaluation.Container, members []evaluation.Replica) (complete []contentID) {
 	all := map[contentID]int{}       // how many replicas or shards report each content
 	witnesses := map[contentID]int{} // how many of those have lost no block
 	for _, r := range members {
-		if r.Verified {
+		if r.Verified { // compared with om's list of blocks, and unchanged since
 			complete = append(complete, contentOf(r.Report))
 		}
+		// A report counts if its datanode has just answered, or if the replica is closed and gets no more blocks.
 		isUpToDate := n.fresh[r.Node.ID] || r.Report.GetState() == dnpb.ContainerState_CLOSED
 		if r.Report != nil && isUpToDate {
 			all[contentOf(r.Report)]++
@@ -195,15 +203,15 @@ func (n *copyCount) hasLostNothing(c *evaluation.Container, r evaluation.Replica
 	return r.Report.State != dnpb.ContainerState_UNHEALTHY && n.badBlocks[replicaKey{c.Info.Id, r.Node.ID}] == nil
 }
 
-// mayHaveMissed returns how many replicas or shards can lack the same acknowledged block. They also differ briefly
-// while they write or delete blocks, so unless the container is unconfirmed, only a lasting difference counts.
+// mayHaveMissed returns how many replicas or shards of a container can lack the same acknowledged block.
 func (n *copyCount) mayHaveMissed(c *evaluation.Container) int {
 	writeMayHaveFailed := n.lastRound.isUnconfirmed(c.Info) || n.failed[c.Info.Id]
 	differenceHasLasted := c.Settled
 	switch {
 	case !writeMayHaveFailed && !differenceHasLasted:
+		// Replicas differ briefly whenever they write or delete blocks, which is no sign that one has missed a block.
 		return 0
-	case c.Info.Encoding != nil: // a write needs one shard more than a read
+	case c.Info.Encoding != nil: // a write needs Data+1 shards, which leaves out Parity-1
 		return max(c.Scheme().Parity-1, 1)
 	}
 	return max(3-n.leastAcks, 1) // those of three replicas that need not acknowledge a write

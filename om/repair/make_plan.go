@@ -56,8 +56,8 @@ func (s *survey) dueDeletions(a *assessment, f planner.Finding) (due []evaluatio
 	return due
 }
 
-// findDamage describes the replicas or shards with bad blocks that can get an order now. stale lists the reports about
-// others.
+// findDamage describes the replicas or shards with bad blocks, except those that are busy with another order. stale
+// lists the reports that are obsolete, because the container is gone or the node has left its replica set.
 func (s *survey) findDamage() (damage []planner.Damage, stale []replicaKey, _ error) {
 	bad := s.damage.noted()
 	for _, at := range inOrder(bad) {

@@ -135,7 +135,7 @@ func (m *Manager) LoadMissing(tx *table.Txn) {
 		info := state.Container(tx, row.Container)
 		m.missing.load(row)
 		if info == nil {
-			m.missing.forget(row.Container)
+			m.missing.forget(row.Container) // loading and then forgetting makes the next round delete the row
 		} else if !info.InBackup() {
 			m.damage.begin([]uint64{row.Container}, routineCheck, nil)
 		}
@@ -209,7 +209,9 @@ func (m *Manager) Checking() (checking, fetching bool, err error) {
 		if fetching {
 			break // both results are true
 		}
+		// A check is urgent if a replica is known to lack blocks.
 		mayFindNewLoss := check.Urgent && !m.missing.has(id)
+		// Once checking is true, only a check that reads the backup is worth the lookup below.
 		mayChangeResult := !checking || check.Backup != nil
 		if !mayFindNewLoss || !mayChangeResult {
 			continue
@@ -218,6 +220,7 @@ func (m *Manager) Checking() (checking, fetching bool, err error) {
 		if err != nil {
 			return false, false, err
 		}
+		// A container that is Missing as a whole is a loss that the leader knows about already.
 		if known && evaluation.Evaluate(c).Health != evaluation.Missing {
 			checking = true
 			fetching = check.Backup != nil
@@ -280,11 +283,12 @@ func (m *Manager) missingObjects(ctx context.Context, missing map[uint64]*missin
 	if len(missing) == 0 {
 		return page, nil
 	}
-	var last []byte
+	var last []byte // the row key of the last reference in the page
 	add := func(o state.Reference) (goOn bool) {
 		if o.Past != past {
 			return ctx.Err() == nil
 		}
+		// An object is visited once for each of its missing blocks, and only the first of them lists it.
 		first := firstMissing(o.Key.Blocks, missing)
 		isFirstMissing := first.GetContainer() == o.Block.Container && first.GetLocal() == o.Block.Local
 		if !isFirstMissing {
@@ -319,6 +323,7 @@ func (m *Manager) missingObjects(ctx context.Context, missing map[uint64]*missin
 				if page.Next != nil || ctx.Err() != nil {
 					return ctx.Err()
 				}
+				// The row keys of a block's references all sort before the key of the next block.
 				if local != 0 && bytes.Compare(table.BlockKey(id, local+1), after) <= 0 {
 					continue // an earlier page had all references to this block
 				}
@@ -354,8 +359,8 @@ type loggedMissing struct {
 func (m *Manager) WatchMissing(ctx context.Context) error {
 	last := m.missing.logged
 	version := m.missing.version()
-	containers := m.Status().ByHealth[string(evaluation.Missing)]
-	isUnchanged := version == last.version && containers == last.containers
+	lostContainers := m.Status().ByHealth[string(evaluation.Missing)]
+	isUnchanged := version == last.version && lostContainers == last.containers
 	isRecountDue := m.MissingObjectCount() > 0 && m.now().Sub(last.at) >= missingInterval
 	if isUnchanged && !isRecountDue {
 		return nil
@@ -364,19 +369,21 @@ func (m *Manager) WatchMissing(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	list, err := m.missingObjects(ctx, missing, false, nil, maxMissingCounted)
+	const presentObjects, pastVersions = false, true
+	list, err := m.missingObjects(ctx, missing, presentObjects, nil, maxMissingCounted)
 	if err != nil {
 		return err
 	}
-	past, err := m.missingObjects(ctx, missing, true, nil, maxMissingCounted)
+	past, err := m.missingObjects(ctx, missing, pastVersions, nil, maxMissingCounted)
 	if err != nil {
 		return err
 	}
 	found := m.logNewMissing(list.Objects, last.objects)
+	// MissingObjectCount still has the result of the last call, so this is the change from some to none.
 	if m.MissingObjectCount() > 0 && len(found)+len(past.Objects) == 0 {
 		m.running.retryAfterGivingUp() // nothing needs the lost blocks any more, so failed repairs can succeed
 	}
-	m.missing.logged = loggedMissing{at: m.now(), version: version, objects: found, containers: containers}
+	m.missing.logged = loggedMissing{at: m.now(), version: version, objects: found, containers: lostContainers}
 	m.missing.past.Store(int64(len(past.Objects)))
 	m.missing.objects.Store(int64(len(found)))
 	return nil
@@ -385,22 +392,22 @@ func (m *Manager) WatchMissing(ctx context.Context) error {
 // logNewMissing logs the objects whose names are not in known, and returns the names of all objects.
 func (m *Manager) logNewMissing(objects []*ompb.MissingObject, known map[string]bool) map[string]bool {
 	found := make(map[string]bool, len(objects))
-	logged := 0
+	newlyMissing := 0
 	for _, o := range objects {
 		name := strings.Join([]string{o.Volume, o.Bucket, o.Key, o.VersionId}, "\x00")
 		found[name] = true
 		if known[name] {
 			continue
 		}
-		logged++
-		if logged <= maxMissingLogged {
+		newlyMissing++
+		if newlyMissing <= maxMissingLogged {
 			m.log.Error().Str("volume", o.Volume).Str("bucket", o.Bucket).Str("key", o.Key).Str("version", o.VersionId).
 				Stringer("block", o.Block).Strs("may_be_on", o.Nodes).
 				Msg("object cannot be read: no reachable datanode has one of its blocks")
 		}
 	}
-	if logged > maxMissingLogged {
-		m.log.Error().Int("objects", logged).Int("logged", maxMissingLogged).
+	if newlyMissing > maxMissingLogged {
+		m.log.Error().Int("objects", newlyMissing).Int("logged", maxMissingLogged).
 			Msg("more objects cannot be read; see ozone admin container report")
 	}
 	return found

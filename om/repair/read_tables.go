@@ -43,6 +43,8 @@ func (t tables) bucketsOf(container uint64) (buckets []uint64, rows int, err err
 	return buckets, rows, err
 }
 
+// changedContainers returns the containers whose rows have changed after a log index, and the index up to which the
+// result holds. ids is nil if the table no longer knows the changes that far back.
 func (t tables) changedContainers(after uint64) (ids map[uint64]bool, index uint64, err error) {
 	err = t.node.View(func(tx *table.Txn) error {
 		keys, known := table.Containers.ChangedSince(tx, after)

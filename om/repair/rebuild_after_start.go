@@ -26,11 +26,12 @@ func (m *Manager) RebuildWaitsFor(node string) string {
 	if !compared {
 		return "this datanode is comparing its containers with the metadata"
 	}
-	reported := value.(time.Time)
-	last := m.last.Load()
+	reported := value.(time.Time) // when the datanode finished that comparison
+	lastRound := m.last.Load()
 	for _, n := range m.nodes.All() {
 		id := n.Node.Id
-		isCountedOn := last.members[id] > 0 && !last.dead[id]
+		// The last round has relied on the copies of this datanode.
+		isCountedOn := lastRound.members[id] > 0 && !lastRound.dead[id]
 		if id == ompb.BackupNode || !isCountedOn {
 			continue
 		}
@@ -39,14 +40,14 @@ func (m *Manager) RebuildWaitsFor(node string) string {
 		}
 	}
 	switch {
-	case !last.LeaderReady || !last.made.After(reported):
+	case !lastRound.LeaderReady || !lastRound.made.After(reported):
 		return "the metadata server has not assessed the containers since this datanode started"
-	case last.rebuildable > 0:
-		return english.Plural(last.rebuildable, "container has", "containers have") +
+	case lastRound.rebuildable > 0:
+		return english.Plural(lastRound.rebuildable, "container has", "containers have") +
 			" to be rebuilt; \"ozone admin status\" has the details"
 	}
 	for _, at := range inOrder(m.running.badBlocks()) {
-		if !m.missing.has(at.container) && !last.dead[at.node] { // otherwise waiting does not help
+		if !m.missing.has(at.container) && !lastRound.dead[at.node] { // otherwise waiting does not help
 			return fmt.Sprintf("damaged blocks of container %d have to be repaired", at.container)
 		}
 	}
@@ -59,17 +60,20 @@ func (a *assessment) noteRebuildable(n *copyCount, c *evaluation.Container, v ev
 	if !c.Listed || c.Info.InBackup() {
 		return
 	}
+	// Lacks means that some blocks are on no datanode at all.
 	lacksOnlyLostBlocks := c.Lacks && v.Health != evaluation.UnderReplicated
 	if isUnreadable(v) || lacksOnlyLostBlocks {
 		return
 	}
-	least := safety.Good
-	hasLostBlocks := v.LostWhileOpen || c.Incomplete
-	mayLackBlocks := hasLostBlocks || a.unconfirmed[c.Info.Id]
+	least := safety.Good // the worst condition in which a copy still counts
+	memberLacksBlocks := v.LostWhileOpen || c.Incomplete
+	mayLackBlocks := memberLacksBlocks || a.unconfirmed[c.Info.Id]
 	if c.Info.State != dnpb.ContainerState_CLOSED && !mayLackBlocks {
 		least = safety.Unconfirmed // the reports of a container that is being written always lag behind
 	}
-	excused := func(id string) bool { // nothing replaces the copies of such a datanode
+	// A copy on a datanode in maintenance is not replaced while enough others exist, so waiting would not help. Both
+	// the copy and its datanode count as good.
+	excused := func(id string) bool {
 		return n.datanode(id).State == ompb.InMaintenance && v.Health != evaluation.UnderReplicated
 	}
 	group := n.copiesOf(c)

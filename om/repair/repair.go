@@ -151,18 +151,21 @@ func (m *Manager) round(ctx context.Context, now time.Time) error {
 	s.balanceIfDue()
 	stopped := m.stopped.Load()
 	bal := m.balancing()
-	a, err := s.assessChanged(bal != nil)
+	withOffers := bal != nil
+	a, err := s.assessChanged(withOffers)
 	if err != nil {
 		return errors.Join(append(errs, err)...)
 	}
 	m.remember(a)
-	if stopped { // only checks continue
+	// While an administrator has stopped the repairs, only checks and the repair of bad blocks continue.
+	if stopped {
 		bal = nil
 		for i := range a.work {
 			a.work[i].Verdict.Actions = nil
 		}
 	}
-	p, err := s.plan(a, bal, false)
+	const unlimited = false
+	p, err := s.plan(a, bal, unlimited)
 	if err != nil {
 		return errors.Join(append(errs, err)...)
 	}

@@ -55,7 +55,7 @@ type share struct {
 	stored
 }
 
-// count adds a share to the tally n times. An n of -1 subtracts the share.
+// count adds one container's contribution to the tally if n is 1, and subtracts it if n is -1.
 func (t *tally) count(sh *share, n int) {
 	state := sh.state.String()
 	t.ByState[state] += uint64(n) // for -1, the sum wraps around to one less
@@ -86,35 +86,38 @@ func (t *tally) merge(from *tally) {
 
 // add counts a container, and returns what it has contributed, so that a later round can subtract that again.
 func (t *tally) add(s *survey, c *evaluation.Container, v evaluation.Verdict) *share {
-	sh := &share{state: c.Info.State, health: v.Health, follows: !c.Info.FixedScheme, stored: t.addStored(s, c, v),
-		nodes: make([]string, 0, len(c.Info.Nodes))}
-	// Repairs skip freed blocks, so a container with only freed blocks stays under-replicated until datanodes have
-	// deleted those blocks.
+	contribution := &share{state: c.Info.State, health: v.Health, follows: !c.Info.FixedScheme,
+		stored: t.addStored(s, c, v),
+		nodes:  make([]string, 0, len(c.Info.Nodes))}
+	// No object needs a container with only freed blocks. Repairs skip those blocks, so such a container can look
+	// under-replicated instead of empty until the datanodes have deleted them.
 	hasOnlyFreedBlocks := !c.Listed && v.Health == evaluation.UnderReplicated
 	isEmpty := v.Health == evaluation.Empty
 	hasObjects := !isEmpty && !hasOnlyFreedBlocks
-	sh.needed = hasObjects && !isAbandoned(c)
+	contribution.needed = hasObjects && !isAbandoned(c)
 	for i, id := range c.Info.Nodes {
 		isShardOfEmpty := isEmpty && i < len(c.Shards)
 		if isShardOfEmpty && c.Shards[i].MayLeave() {
 			continue // the container must not hold up the decommissioning of this node
 		}
-		sh.nodes = append(sh.nodes, s.datanode(id).ID) // reuse the survey's string to save memory
+		// The ID equals id. Sharing the survey's string saves memory in the cache.
+		contribution.nodes = append(contribution.nodes, s.datanode(id).ID)
 	}
 	all := c.Replicas
 	if c.Info.Encoding != nil {
 		all = c.Members()
 	}
-	for _, x := range all {
-		if x.Report.GetState() == dnpb.ContainerState_UNHEALTHY && x.Node.Health != fleet.Dead {
-			sh.unhealthy++
+	for _, held := range all {
+		if held.Report.GetState() == dnpb.ContainerState_UNHEALTHY && held.Node.Health != fleet.Dead {
+			contribution.unhealthy++
 		}
 	}
-	t.count(sh, 1)
+	t.count(contribution, 1)
+	// An open container normally has no health.
 	if v.Health != "" && v.Health != evaluation.Healthy {
 		t.addSample(c, v, s.view)
 	}
-	return sh
+	return contribution
 }
 
 // isAbandoned reports whether a container without objects stays CLOSING, because all its datanodes are dead.
@@ -179,16 +182,16 @@ func (m *Manager) Replaced(node string) bool {
 	return last.GetLeaderReady() && isDeadAndUnneeded
 }
 
-// CompleteStatus is like Status, but assesses the containers again if the last round could not judge them, or judged
-// them by other goals, as before a cluster grew.
+// CompleteStatus returns the report of the last round, like Status. But it assesses the containers again if not all
+// datanodes had reported in that round, or if the wanted schemes have changed since, as when a cluster has grown.
 func (m *Manager) CompleteStatus() (*ompb.ReplicationReport, error) {
 	if err := m.wishes.readBuckets(m.catalog); err != nil {
 		return nil, err
 	}
 	last := m.last.Load()
-	now := m.survey(m.now(), nil)
-	isCurrent := last.LeaderReady && now.sameGoals(last.basis)
-	if isCurrent || !now.ready { // until all datanodes have reported, a new assessment would be no better
+	current := m.survey(m.now(), nil)
+	isCurrent := last.LeaderReady && current.sameGoals(last.basis)
+	if isCurrent || !current.ready { // until all datanodes have reported, a new assessment would be no better
 		return m.Status(), nil
 	}
 	m.RunSoon()

@@ -24,7 +24,8 @@ type stored struct {
 	degraded, waiting, exposed bool
 }
 
-// addStored counts a container's running or waiting conversion, and returns its other figures for countStored.
+// addStored counts what a container is waiting for, and its running conversion. It returns the container's size and
+// kind of storage without counting them: countStored does that, and can subtract them again.
 func (t *tally) addStored(s *survey, c *evaluation.Container, v evaluation.Verdict) (st stored) {
 	r := t.Encoding
 	if c.Goal.Converting {
@@ -113,11 +114,12 @@ func (s *survey) exposed(c *evaluation.Container) bool {
 	for _, member := range c.Members() {
 		domains = append(domains, member.Node.Domain)
 	}
+	// s.replicated is what three replicas would survive in this cluster.
 	required := fleet.Tolerance{Machines: min(s.replicated.Machines, 1), Racks: s.replicated.Racks}
 	if c.Info.Encoding != nil {
 		return !fleet.ToleranceOf(domains, c.Scheme().Parity).Covers(required)
 	}
-	wantsSeveralCopies := c.Factor > 1 || c.Goal.Raise
+	wantsSeveralCopies := c.Factor > 1 || c.Goal.Raise // Raise: a single replica is to get more
 	isRedundant := wantsSeveralCopies && !c.Info.InBackup()
 	return isRedundant && fleet.ReplicaTolerance(domains).Machines < required.Machines
 }

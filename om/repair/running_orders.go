@@ -85,7 +85,8 @@ func (r *running) load() *planner.Load {
 		l.Add(&t.Step)
 	}
 	for key, f := range r.failures {
-		l.AddFailure(key.container, key.node, r.now().Before(f.until))
+		mustWait := r.now().Before(f.until)
+		l.AddFailure(key.container, key.node, mustWait)
 	}
 	return l
 }
@@ -165,16 +166,18 @@ func (r *running) order(ctx context.Context, now time.Time, s *planner.Step, msg
 	key := replicaOf(s)
 	t := &task{Step: *s, progress: now, withdraw: func() {}}
 	r.mu.Lock()
-	taken := r.tasks[key] != nil
-	if !taken {
+	hasOtherOrder := r.tasks[key] != nil
+	if !hasOtherOrder {
 		r.tasks[key] = t
-		r.damage.take(key, s.Locals) // the task holds these bad blocks now
+		// The bad blocks that the step repairs (s.Locals) no longer wait for an order.
+		r.damage.take(key, s.Locals)
 	}
-	if s.Kind == evaluation.Delete || s.Kind == evaluation.Discard { // even a failed order may delete the data
+	// The replica or shard no longer counts as verified from now on, because even a failed order may delete it.
+	if s.Kind == evaluation.Delete || s.Kind == evaluation.Discard {
 		delete(r.verified, heldBy(s))
 	}
 	r.mu.Unlock()
-	if taken {
+	if hasOtherOrder {
 		return nil
 	}
 	withdraw, err := r.orders.GiveOrFail(ctx, s.Node, msg,
@@ -192,48 +195,52 @@ func (r *running) order(ctx context.Context, now time.Time, s *planner.Step, msg
 
 // carriedOut handles a datanode's report of a finished order.
 func (r *running) carriedOut(key replicaKey, t *task) {
-	report, known := r.view.Report(key.node, key.container, heldBy(&t.Step).id)
+	report, hasReportedAll := r.view.Report(key.node, key.container, heldBy(&t.Step).id)
 	if t.Kind == evaluation.Delete {
 		r.view.Gone(key.node, key.container)
 	}
 	if t.Kind == evaluation.Discard {
 		r.view.ShardGone(key.node, key.container, heldBy(&t.Step).id)
 	}
-	defer r.ended()
+	defer r.ended() // requests the next round
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.tasks[key] != t {
 		return // the task was given up meanwhile
 	}
-	whole := t.Kind == evaluation.Repair && t.Locals == nil // a repair of all blocks, not of single ones
-	nodeHasNothing := report == nil && known
-	if whole && nodeHasNothing {
+	isFullRepair := t.Kind == evaluation.Repair && t.Locals == nil // a repair of all blocks, not of single ones
+	nodeHasNothing := report == nil && hasReportedAll
+	if isFullRepair && nodeHasNothing {
 		r.giveUp(key, t, r.now()) // no source had any block, and the next round would find the same
 		return
 	}
-	if whole && !verifies(&t.Step) { // the lost blocks are present, but only reading them shows whether they are intact
+	// The blocks that were known as missing are present now, but this order has not read them. They are noted as bad
+	// blocks, so that another order finds out whether they are intact.
+	if isFullRepair && !verifies(&t.Step) {
 		r.damage.note(key, r.missing.of(key.container))
 	}
+	// After a copy, rebuild or repair, its blocks are no longer missing, unless other shards still fail to get them.
 	if t.IsHeavy() {
 		r.missing.note(key.container, t.Locals, r.lostElsewhere(key, t))
 	}
 	delete(r.failures, key)
-	if whole || t.Adds() {
-		delete(r.partial, heldBy(&t.Step))
+	if isFullRepair || t.Adds() {
+		delete(r.partial, heldBy(&t.Step)) // the replica or shard is complete now
 	}
 	if t.Adds() {
 		t.done = true // the task stays until Manager.arrivals has recorded the new replica or shard
 		return
 	}
 	delete(r.tasks, key)
-	if whole && report != nil {
+	if isFullRepair && report != nil {
 		r.verified[heldBy(&t.Step)] = contentOf(report)
 	}
 }
 
-// lostElsewhere returns the blocks that stay missing although an order has succeeded. A shard that is not known to have
-// lacked anything has only shown its own pieces, which do not make a block readable. So a block stays missing while
-// the repair of another shard fails because of that block. The caller holds mu.
+// lostElsewhere returns the blocks that stay missing although the order t has succeeded. Success normally proves that
+// all blocks can be read. But the repair of a shard that lacked nothing reads no other shard, and its own pieces do not
+// make a block readable. In that case, a block stays missing while the repair of another shard fails because of that
+// block. The caller holds mu.
 func (r *running) lostElsewhere(key replicaKey, t *task) (lost []uint64) {
 	missing := r.missing.of(key.container)
 	hasLacked := r.failures[key].count > 0 || r.partial[heldBy(&t.Step)]
@@ -259,26 +266,27 @@ func (r *running) failed(key replicaKey, t *task, f *dnpb.OrderFailure) {
 	// This is no warning, because the datanode has logged one.
 	r.log.Info().Uint64("container", key.container).EmbedObject(r.view.Status(t.Node)).
 		Stringer("what", t.Kind).Str("code", f.GetCode()).Str("reason", f.GetReason()).Msg("order failed")
-	lost := f.GetCode() == string(ozerr.BlockNotFound)
+	foundNoSource := f.GetCode() == string(ozerr.BlockNotFound)
 	if len(f.GetLost()) > 0 {
 		r.missing.note(key.container, t.Locals, f.Lost)
-	} else if f.GetReadable() && t.Encoding == nil { // the pieces of one shard do not make a block readable
+	} else if f.GetReadable() && t.Encoding == nil {
+		// The damaged replica has good bytes of all blocks, so none is missing. A shard cannot show that by itself.
 		r.missing.forget(key.container)
 	}
-	defer r.ended()
+	defer r.ended() // requests the next round
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if t.IsHeavy() && t.Locals == nil {
+	if t.IsHeavy() && t.Locals == nil { // an order for all blocks has failed, so some may be lacking
 		r.partial[heldBy(&t.Step)] = true
 	}
-	if lost && t.Encoding != nil {
+	if foundNoSource && t.Encoding != nil { // the shard lacks pieces, whatever an earlier comparison has found
 		delete(r.verified, heldBy(&t.Step))
 	}
 	isOptional := t.Balances || t.Converts
 	isReplacement := t.Adds() && !isOptional
 	switch {
 	case r.tasks[key] != t: // the task was given up meanwhile
-	case lost && isReplacement:
+	case foundNoSource && isReplacement:
 		// The new replica holds every block that living nodes have, so it is no worse than the one it
 		// replaces. It is not sound, so no other replica is removed because of it.
 		r.log.Error().Uint64("container", key.container).EmbedObject(r.view.Status(key.node)).
@@ -290,8 +298,8 @@ func (r *running) failed(key replicaKey, t *task, f *dnpb.OrderFailure) {
 		t.lost = f.GetLost()
 		t.reason = f.GetReason()
 		r.giveUp(key, t, r.now())
-		if !lost {
-			r.checkAgain(key, t)
+		if !foundNoSource {
+			r.checkAgain(key, t) // it is still unknown whether blocks are missing
 		}
 	}
 }
@@ -319,10 +327,12 @@ func (r *running) giveUp(key replicaKey, t *task, now time.Time) {
 	r.damage.note(key, t.Locals) // the bad blocks wait for another order
 }
 
-// retryForNewDamage shortens the delay of a replica whose repairs have failed because other blocks are lost. If very
-// many are lost, om may not know them all, and cannot tell new damage from old.
+// retryForNewDamage is called when the block with this local id is reported as damaged. If the replica's repairs are
+// delayed only because other blocks are lost, it shortens the delay, since the new block may be repairable.
 func (r *running) retryForNewDamage(key replicaKey, local uint64) {
 	missing := r.missing.of(key.container)
+	// A block that is known to be lost is no news. If very many are lost, om may not know them all, and cannot tell new
+	// damage from old.
 	if len(missing) >= maxBadOrdered || slices.Contains(missing, local) {
 		return
 	}
@@ -381,7 +391,8 @@ func (r *running) expire(now time.Time) {
 			Bool("died", died).Msg("gave up an order")
 		r.giveUp(key, t, now)
 		r.checkAgain(key, t)
-		defer r.ended() // another node can take the order
+		// This requests the next round, in which another node can take the order.
+		defer r.ended()
 	}
 	maps.DeleteFunc(r.failures, func(_ replicaKey, f failure) bool { return now.Sub(f.until) > failuresKept })
 }

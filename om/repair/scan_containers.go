@@ -57,7 +57,8 @@ func (s *survey) assess(withOffers bool) (*assessment, error) {
 	return a, err
 }
 
-// addForecast completes an assessment with what its repairs lack in space.
+// addForecast plans all repairs on trial, and adds to the assessment how many containers will wait for space, and how
+// many bytes each datanode lacks.
 func (s *survey) addForecast(a *assessment) {
 	a.forecast = s.cluster.TryRepairs(a.work)
 	for _, f := range a.work {
@@ -89,6 +90,7 @@ func (s *survey) newAssessment() *assessment {
 }
 
 // assessor returns a function that adds a container to an assessment, and to a resultCache unless that is nil.
+// withOffers also collects the containers that the balancer may move.
 func (s *survey) assessor(a *assessment, cache *resultCache, withOffers bool) func(*ompb.ContainerInfo, func() bool) {
 	last := s.last.Load()
 	copies := s.newCopyCount(s, nil, 1) // no datanode was probed, so only closed replicas can confirm each other
@@ -99,6 +101,7 @@ func (s *survey) assessor(a *assessment, cache *resultCache, withOffers bool) fu
 			return listed()
 		})
 		v := evaluation.Evaluate(c)
+		// After a failed write, some replicas may lack blocks. That suspicion lasts until all are closed and agree.
 		writeMayHaveFailed := last.isUnconfirmed(info) || s.damage.hasFailedWrite(info.Id)
 		if writeMayHaveFailed && !agreed(&c) {
 			a.unconfirmed[info.Id] = true
@@ -111,11 +114,11 @@ func (s *survey) assessor(a *assessment, cache *resultCache, withOffers bool) fu
 		a.noteSince(last, info.Id, v, s.at)
 		for _, id := range info.Nodes {
 			if s.datanodes[id].State == ompb.EnteringMaintenance && s.holdsBack(c, v, id) {
-				a.waiting[id]++
+				a.waiting[id]++ // the node has to wait for further copies of this container
 			}
 		}
 		if a.checks(s, c, v, last) {
-			a.checked[info.Id] = true
+			a.checked[info.Id] = true // it is to be compared with om's list in this round
 		}
 		isBeingWritten := c.Goal.Converting || c.Arriving+len(c.Rebuilding) > 0
 		isChanging := v.Suspect || isBeingWritten
@@ -157,11 +160,12 @@ func (a *assessment) noteLookups(s *survey, c *evaluation.Container, v evaluatio
 	if needsFence && len(a.fence) < maxFenced {
 		a.fence = append(a.fence, info.Id)
 	}
+	// A container is over if nothing is left of it. The limit for one round is the same as for fences.
 	if len(a.over) < maxFenced && s.isOver(c, v) {
 		a.over = append(a.over, info.Id)
 	}
 	followsBuckets := !info.FixedScheme && v.Health != evaluation.Empty
-	bucketsMatter := s.mixed && followsBuckets // unless they all want the same scheme
+	bucketsMatter := s.mixed && followsBuckets // mixed: not all buckets want the same scheme
 	if bucketsMatter && s.wishes.expired(info.Id, s.at) {
 		a.unread = append(a.unread, info.Id)
 	}
@@ -177,12 +181,14 @@ func since[K comparable](last map[K]time.Time, key K, now time.Time) time.Time {
 
 // checks reports whether a container's replicas are to be compared with om's list of blocks. That happens if a
 // replica is known to be incomplete, after a fence, and once per Config.CheckInterval. The time within the
-// interval is derived from the container's id, so the work is spread out and a new leader keeps the same schedule.
+// interval is derived from the container's id, so the work is spread out and a new leader keeps the same schedule. A
+// regular check that begins now is added to a.due, and one that has to wait is added to a.late.
 func (a *assessment) checks(s *survey, c evaluation.Container, v evaluation.Verdict, last *assessment) bool {
 	id := c.Info.Id
 	pending := s.damage.check(id)
 	readsBackup := pending != nil && pending.Backup != nil
 	isLost := c.Incomplete && v.Health == evaluation.Missing
+	// The check of a lost container fetches its blocks from the backup. It must not wait for the state CLOSED.
 	if isLost && readsBackup {
 		return c.Info.State != dnpb.ContainerState_OPEN // a container stays CLOSING while all its datanodes are dead
 	}
@@ -192,16 +198,19 @@ func (a *assessment) checks(s *survey, c evaluation.Container, v evaluation.Verd
 	if c.Incomplete && v.Health != evaluation.Missing {
 		return true
 	}
-	hasBegun := func(interval time.Duration) bool {
+	isNewInterval := func(interval time.Duration) bool {
 		return !last.made.IsZero() && begins(id, last.made, a.made, interval)
 	}
-	due := last.late[id] || hasBegun(s.cfg.CheckInterval)
-	if c.Lacks { // the objects with missing blocks may have been deleted
-		due = due || hasBegun(s.lostBlocksInterval())
+	due := last.late[id] || isNewInterval(s.cfg.CheckInterval)
+	// A container with lost blocks is checked more often, because their objects may have been deleted since.
+	if c.Lacks {
+		due = due || isNewInterval(s.lostBlocksInterval())
 	}
-	// A check waits for the repairs, unless the lost blocks hold up the conversion that must replace those repairs.
-	lossBlocksConversion := c.Lacks && v.Waits == evaluation.ForRepair
-	isStuck := lossBlocksConversion && s.cluster.LacksSpare(&c, v)
+	// A check normally waits for the repairs. But that wait could be endless: without a spare datanode, only a
+	// conversion can restore the redundancy; the conversion waits while blocks are lost; and it takes a check to find
+	// that those blocks are no longer needed.
+	lossDelaysConversion := c.Lacks && v.Waits == evaluation.ForRepair
+	isStuck := lossDelaysConversion && s.cluster.LacksSpare(&c, v)
 	needsRepair := v.Health != evaluation.Healthy || len(v.Actions) > 0
 	if needsRepair && !isStuck {
 		if due {

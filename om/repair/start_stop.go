@@ -69,15 +69,16 @@ const balanceAgain = 5 * time.Minute
 func (s *survey) balanceIfDue() {
 	capacity := s.cluster.Capacity()
 	full := s.cluster.AnyBackfillFull()
+	// balancedCapacity and balancedAt are from the last time that this function started the balancer.
 	resized := capacity != s.balancedCapacity
-	isHeld := s.balancerHeld.Load() && capacity <= s.balancedCapacity
-	isRoutine := s.cfg.AlwaysBalance && !isHeld
+	isStoppedByAdmin := s.balancerHeld.Load() && capacity <= s.balancedCapacity
+	isRoutine := s.cfg.AlwaysBalance && !isStoppedByAdmin
 	wanted := full || isRoutine
 	due := resized || s.at.Sub(s.balancedAt) >= balanceAgain
 	if !wanted || !due {
 		return
 	}
-	mayMoveData := s.ready && !s.stopped.Load()
+	mayMoveData := s.ready && !s.stopped.Load() // all datanodes have reported, and repairs are not stopped
 	if !mayMoveData || !s.cluster.IsUneven(s.cfg.BalancerThreshold/100) {
 		return
 	}

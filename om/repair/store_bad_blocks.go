@@ -37,6 +37,7 @@ func (m *Manager) SaveBadBlocks(ctx context.Context) error {
 	defer m.storedBad.mu.Unlock()
 	stored := m.storedBad.rows
 	bad := m.running.badBlocks()
+	// Visit each replica that has a row or has bad blocks now. For a repaired one, an empty list deletes the row.
 	either := maps.Clone(stored)
 	maps.Copy(either, bad)
 	for _, at := range inOrder(either) {

@@ -59,8 +59,9 @@ type Container struct {
 // after the fence.
 func (c *Container) OnlyListedBlocksCount() bool { return c.Info.Fenced || c.Fruitless }
 
-// AllMayLackBlocks reports whether equal contents of the members of the replica set prove nothing, because one member
-// may lack blocks and none is known to be complete. Blocks that are already known to be missing do not count.
+// AllMayLackBlocks reports whether all members of the replica set may lack the same blocks, so that equal contents
+// prove nothing. That is so if one member is Partial, and none has been verified against om's list. If the container is
+// known to have lost blocks (Lacks), that explains the partial member, and the result is false.
 func (c *Container) AllMayLackBlocks() bool {
 	partial := false
 	for _, r := range c.Members() {

@@ -83,23 +83,26 @@ func (c *Container) Begun(s ompb.Scheme) bool {
 func (j *evaluator) needsConversion() bool { return !j.Info.Preserved && j.Goal.Scheme != j.Scheme() }
 
 // convert adds the actions that bring a container to its goal and that remove the leftovers of earlier conversions and
-// moves. It runs after the health and the repairs have been decided.
+// moves. It runs after the health and the repairs have been decided. It also sets Wanted, and in Waits what the
+// conversion waits for.
 func (j *evaluator) convert() {
 	j.Wanted = j.Scheme()
 	if j.needsConversion() {
 		j.Wanted = j.Goal.Scheme
 	}
-	if j.Info.State < dnpb.ContainerState_CLOSED {
+	if j.Info.State < dnpb.ContainerState_CLOSED { // OPEN or CLOSING
 		if _, blocks := j.Size(); blocks > 0 && j.needsConversion() {
 			j.Waits = ForClose
 		}
 		return
 	}
+	// The goal is unknown until the buckets of the container's blocks have been looked up.
 	mayNeedEncoding := j.Goal.Unknown && j.Info.Encoding == nil
 	mayNeedConversion := j.needsConversion() || mayNeedEncoding
 	if j.Health != Empty && mayNeedConversion {
-		j.Waits = ForTurn
+		j.Waits = ForTurn // for the early returns below; otherwise beginConversion names the obstacle
 	}
+	// A Switch replaces all members of the replica set, so everything else waits for the next round.
 	if j.has(Switch) || j.switchOver() {
 		return
 	}
@@ -125,22 +128,24 @@ func (j *evaluator) has(k Kind) bool {
 	return slices.ContainsFunc(j.Actions, func(a Action) bool { return a.Kind == k })
 }
 
-// beginConversion starts or continues a conversion if it can. It returns what the container waits for.
+// beginConversion starts or continues a conversion if it can. It returns what the container waits for. ForTurn means
+// that only time is needed, which includes a conversion that has just been ordered.
 func (j *evaluator) beginConversion() Wait {
 	switch {
 	case j.Goal.Unreported, j.Goal.Converting, j.Goal.Young:
 		return ForTurn
 	case !j.convertible(j.Info.Fenced):
 		const afterFence = true
+		// Tell the caller if the missing fence is the only obstacle, because the fence can come early.
 		j.NeedsFence = j.convertible(afterFence) && j.hasTargets()
 		return ForRepair
 	case !j.hasTargets():
 		return ForDatanodes
 	case j.Wanted.Shards() == 0:
-		j.decode()
+		j.decode() // back to replicas
 	default:
 		e := j.Wanted.Encoding()
-		nodes, _ := j.strayNodes(e, Shard.usable)
+		nodes, _ := j.strayNodes(e, Shard.usable) // the shards that an earlier attempt has left
 		j.do(Action{Kind: Encode, Encoding: e, Nodes: nodes})
 	}
 	return ForTurn
@@ -149,24 +154,27 @@ func (j *evaluator) beginConversion() Wait {
 // hasTargets reports whether datanodes can take the wanted scheme, or have already begun to.
 func (j *evaluator) hasTargets() bool { return j.Goal.Fits || j.Begun(j.Wanted) }
 
-// convertible reports whether the container is fit to be the source of a conversion. No block may be missing. A
-// replicated container must be healthy and idle. An encoded container only needs enough shards to be read,
-// because another scheme may be the only remedy if no datanode can take a lost shard. Before the fence, however, at
-// most one shard may be missing: a block that a slow writer has yet to commit may have only one spare piece.
+// convertible reports whether the container is fit to be the source of a conversion. fenced says whether to judge it as
+// fenced, so that no further block can be committed.
 func (j *evaluator) convertible(fenced bool) bool {
-	if j.Lacks {
+	if j.Lacks { // some blocks are missing
 		return false
 	}
 	if j.Info.InBackup() {
 		return j.canFetch()
 	}
-	if j.Info.Encoding != nil && fenced { // a shard on a read-only disk is not sound, but can be a source
+	// An encoded container only needs enough shards to be read, because another scheme may be the only remedy if no
+	// datanode can take a lost shard. A shard on a read-only disk is not sound, but can be a source.
+	if j.Info.Encoding != nil && fenced {
 		isSource := func(sh Shard) bool { return sh.readable() && sh.Node.Health == fleet.Healthy }
 		return count(j.Shards, isSource) >= j.Scheme().Data
 	}
+	// Before the fence, at most one shard may be missing: a block that a slow writer has yet to commit may have only
+	// one spare piece.
 	if j.Info.Encoding != nil {
 		return count(j.Shards, Shard.Sound) >= max(j.Scheme().Data, len(j.Shards)-1)
 	}
+	// A replicated container must be healthy and idle.
 	if j.Health != Healthy || j.Suspect {
 		return false
 	}
@@ -208,23 +216,24 @@ func (sh Shard) Done() bool {
 	return isIntact && isFinished
 }
 
-// strayNodes returns, for each shard number of an encoding, a node that holds the shard as a stray satisfying f, or ""
-// if there is none. No node appears twice. n is the number of nodes found.
-func (j *evaluator) strayNodes(e *commonpb.Encoding, f func(Shard) bool) (nodes []string, n int) {
+// strayNodes looks for the shards of the encoding e among the strays, which are reported shards that the metadata does
+// not name. nodes[i] is a node whose shard i is accepted, or "" if there is none. No node appears twice. found is the
+// number of entries that are not "".
+func (j *evaluator) strayNodes(e *commonpb.Encoding, accept func(Shard) bool) (nodes []string, found int) {
 	nodes = make([]string, ompb.SchemeOf(e).Shards())
 	for _, wantDone := range []bool{true, false} { // finished shards are preferred
 		for _, sh := range j.Strays {
-			matches := sh.of(e) && f(sh)
+			matches := sh.of(e) && accept(sh)
 			if !matches || sh.Done() != wantDone {
 				continue
 			}
 			if nodes[sh.Number] == "" && !slices.Contains(nodes, sh.Node.ID) {
 				nodes[sh.Number] = sh.Node.ID
-				n++
+				found++
 			}
 		}
 	}
-	return nodes, n
+	return nodes, found
 }
 
 // switchOver decides whether other shards or replicas replace the container's members. They do when a conversion is
@@ -245,14 +254,15 @@ func (j *evaluator) switchOver() bool {
 
 // switchAfterConversion returns the Switch to the new shards or replicas of a conversion, if all are complete.
 func (j *evaluator) switchAfterConversion() (_ Action, found bool) {
-	if !j.needsConversion() || j.Goal.Unreported {
+	if !j.needsConversion() || j.Goal.Unreported { // Unreported: some datanode has not reported yet
 		return Action{}, false
 	}
 	encoding := j.Wanted.Encoding()
-	if encoding == nil {
+	if encoding == nil { // the conversion goes back to replicas
 		nodes := j.decoded()
 		return Action{Kind: Switch, Nodes: nodes}, len(nodes) >= j.Factor
 	}
+	// Until the Switch, the new shards are strays. nodes has one entry for each shard of the encoding.
 	nodes, finished := j.strayNodes(encoding, Shard.Done)
 	return Action{Kind: Switch, Encoding: encoding, Nodes: nodes}, finished == len(nodes)
 }
@@ -266,6 +276,7 @@ func (j *evaluator) switchToReadable() (_ Action, found bool) {
 		return Action{}, false
 	}
 	lacksOnlySomeBlocks := j.Lacks && j.Health != Missing
+	// Each sound stray of another encoding is a lead: are there enough shards of that encoding to read the container?
 	for _, sh := range j.Strays {
 		if sh.of(j.Info.Encoding) || !sh.Sound() {
 			continue
@@ -278,6 +289,7 @@ func (j *evaluator) switchToReadable() (_ Action, found bool) {
 			return Action{Kind: Switch, Encoding: sh.Encoding, Nodes: nodes}, true
 		}
 	}
+	// Failing that, an encoded container may still have its replicas from before the conversion.
 	nodes := j.oldReplicas()
 	return Action{Kind: Switch, Nodes: nodes}, j.Info.Encoding != nil && len(nodes) > 0
 }
@@ -291,6 +303,7 @@ func (j *evaluator) mostBlocks() uint64 {
 // the shards counts as complete if a second replica has the same content: the absent blocks were then deleted after the
 // backup from which om was restored.
 func (j *evaluator) oldReplicas() (nodes []string) {
+	// The members of an encoded container are shards, so all its replicas are among the other holders.
 	for _, r := range j.others {
 		if r.condition() != present || r.Busy {
 			continue
@@ -306,7 +319,8 @@ func (j *evaluator) oldReplicas() (nodes []string) {
 	return nodes
 }
 
-// removeOld deletes stray shards, and the replicas of an encoded container, unless a conversion needs them.
+// removeOld deletes stray shards, and the replicas of an encoded container, unless a conversion needs them. Both are
+// leftovers of moves and conversions. They stay until the members of the replica set certainly have all blocks.
 func (j *evaluator) removeOld() {
 	if j.Info.Preserved || !j.isProvenComplete() {
 		return
@@ -324,6 +338,7 @@ func (j *evaluator) removeOld() {
 			j.do(Action{Kind: Discard, Node: sh.Node.ID, Shard: sh.Number, Encoding: sh.Encoding})
 		}
 	}
+	// Now the replicas outside the replica set. If the container is not encoded, removeSurplus deals with them.
 	convertsToReplicas := converts && j.Wanted.Shards() == 0
 	if j.Info.Encoding == nil || convertsToReplicas {
 		return
@@ -341,25 +356,27 @@ func (j *evaluator) replacesLeavingMember(stray Shard) bool {
 	return slices.ContainsFunc(j.Shards, isSameShard) && !slices.Contains(j.Info.Nodes, stray.Node.ID)
 }
 
-// isProvenComplete reports whether the members of the replica set certainly have all blocks, with full redundancy. The
-// shard on a node that is being decommissioned counts, because the space of an old shard may be just what its move
-// waits for.
+// isProvenComplete reports whether the members of the replica set certainly have all blocks, with full redundancy, so
+// that old replicas and shards may be deleted.
 func (j *evaluator) isProvenComplete() bool {
 	if j.Health == Empty {
-		// Before the fence, a slow writer may still commit a block. For encoded containers, see dropEncoding.
+		// Before the fence, a slow writer may still commit a block. An empty encoded container first has to be switched
+		// to replicas, which dropEncoding does once no block can be read from its shards.
 		return j.Info.Fenced && j.Info.Encoding == nil
 	}
-	isComplete := j.sound >= max(j.Factor, 1)
+	hasFullRedundancy := j.sound >= max(j.Factor, 1)
 	if j.Info.Encoding != nil {
+		// A shard on a leaving node counts too. Its move may be waiting for the very space that the deletion frees.
 		counts := func(sh Shard) bool {
 			isAvailable := sh.Node.inService() || sh.Node.leaving()
 			return isAvailable && j.isSound(sh.Replica)
 		}
-		isComplete = count(j.Shards, counts) == len(j.Shards)
+		hasFullRedundancy = count(j.Shards, counts) == len(j.Shards)
 	}
-	if !isComplete || j.Incomplete {
+	if !hasFullRedundancy || j.Incomplete { // Incomplete: a datanode has reported that it lacks blocks
 		return false
 	}
+	// Equal contents are not enough: each member must have been compared with om's list of blocks.
 	isUncompared := func(r Replica) bool { return r.condition() == present && !r.Compared }
 	return !slices.ContainsFunc(j.members, isUncompared)
 }

@@ -36,11 +36,12 @@ const (
 	present                   // CLOSED or QUASI_CLOSED
 )
 
+// condition classifies a replica by the health of its node and by the node's last report.
 func (r Replica) condition() condition {
 	switch {
 	case r.Node.Health == fleet.Dead:
 		return dead
-	case r.Report == nil && r.Node.Known:
+	case r.Report == nil && r.Node.Known: // the node has reported all its containers, and this one was not among them
 		return lacking
 	case r.Report == nil:
 		return unsure
@@ -122,11 +123,11 @@ func (j *evaluator) do(a Action) { j.Actions = append(j.Actions, a) }
 // members, and fills in the evaluator's counts.
 func (j *evaluator) countReplicas() {
 	agree := true
-	compared := 0
+	presentMembers := 0
 	var first *dnpb.ContainerReport
 	all := j.Replicas
 	if j.Info.Encoding != nil {
-		all = append(j.Members(), all...)
+		all = append(j.Members(), all...) // the members are shards, which Replicas does not include
 	}
 	j.members = make([]Replica, 0, len(all))
 	for _, r := range all {
@@ -145,12 +146,13 @@ func (j *evaluator) countReplicas() {
 			if first == nil {
 				first = r.Report
 			}
-			compared++
+			presentMembers++
 			agree = agree && sameContent(r.Report, first)
 		}
 	}
-	j.allAgree = agree && compared > 1
-	j.alone = compared == 1
+	j.allAgree = agree && presentMembers > 1
+	j.alone = presentMembers == 1
+	// This needs a second loop, because whether a replica is sound depends on allAgree.
 	for _, r := range j.members {
 		j.count(r)
 	}
@@ -165,8 +167,8 @@ func (j *evaluator) count(r Replica) {
 		}
 	case !r.Node.inService(): // the node is leaving, so its replica does not count
 	case r.is(present, unclosed, unsure):
-		j.present++
-		if j.isSound(r) {
+		j.present++       // a replica counts until it is known to be lost
+		if j.isSound(r) { // closed, on a healthy node, and with confirmed content
 			j.sound++
 		}
 	case j.repairable(r):
@@ -194,7 +196,7 @@ func (j *evaluator) repairable(r Replica) bool {
 // evaluateOpen closes an open container if a member of the replica set has lost it, because only closed containers can
 // be repaired. Package blocks handles containers that are closing.
 func (j *evaluator) evaluateOpen() {
-	hasData := j.hasBlocks || j.Listed
+	hasData := j.hasBlocks || j.Listed // according to a datanode, or to om's list of blocks
 	seemsLost := false
 	deadMembers := 0
 	for _, r := range j.members {
@@ -215,7 +217,9 @@ func (j *evaluator) evaluateOpen() {
 	if !seemsLost && !isCertainlyLost {
 		return
 	}
-	isConfirmed := isCertainlyLost || j.Settled // a report may only be late
+	// A replica may only seem lost because a report is late. So the container is first marked as Suspect, and is
+	// Settled when that has lasted for a while.
+	isConfirmed := isCertainlyLost || j.Settled
 	j.LostWhileOpen = j.Listed && isConfirmed
 	if j.Info.State == dnpb.ContainerState_OPEN {
 		j.Suspect = true
@@ -228,12 +232,12 @@ func (j *evaluator) evaluateOpen() {
 // evaluateEmpty handles containers without blocks. Nothing has to be copied, so a node that leaves is
 // only removed from the replica set.
 func (j *evaluator) evaluateEmpty() {
-	j.Actions = nil
+	j.Actions = nil // drops the repairs that were added before the container was known to be empty
 	kept := 0
-	var going []string
+	var toRemove []string
 	for _, r := range j.members {
 		if j.mayLeaveEmpty(r) {
-			going = append(going, r.Node.ID)
+			toRemove = append(toRemove, r.Node.ID)
 		} else {
 			kept++
 		}
@@ -246,7 +250,7 @@ func (j *evaluator) evaluateEmpty() {
 			j.orderWhenSettled(Repair, r) // after the fence, this quarantines the blocks
 		}
 	}
-	for _, id := range going {
+	for _, id := range toRemove {
 		if kept > 0 {
 			j.do(Action{Kind: Remove, Node: id})
 			continue
@@ -254,7 +258,7 @@ func (j *evaluator) evaluateEmpty() {
 		j.do(Action{Kind: Adopt, Node: id}) // a replica set is never empty, so its last node is exchanged
 		kept++
 	}
-	if j.Info.Fenced {
+	if j.Info.Fenced { // until then, a replica outside the replica set may have a block that is yet to be committed
 		j.removeSurplus()
 	}
 }
@@ -262,7 +266,7 @@ func (j *evaluator) evaluateEmpty() {
 // mayLeaveEmpty reports whether a node can be removed from the replica set of an empty container.
 func (j *evaluator) mayLeaveEmpty(r Replica) bool {
 	switch r.condition() {
-	case unsure:
+	case unsure: // the node has not reported yet, and may have blocks
 		return false
 	case dead:
 		// Before the fence, a dead node may have a block that a writer will commit. A preserved container is never

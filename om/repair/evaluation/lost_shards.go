@@ -67,7 +67,8 @@ func (c *Container) ShardsElsewhere() int {
 	return c.Scheme().Data + min(c.MaintenanceMinimum, c.Scheme().Parity) - 1
 }
 
-// evaluateEncoded keeps the shards of a closed container complete.
+// evaluateEncoded decides the health of a closed, encoded container, and adds the actions that keep its shards
+// complete.
 func (j *evaluator) evaluateEncoded() {
 	need := j.Scheme().Data
 	if !j.Listed && !j.shardsMayGetCommit() {
@@ -79,6 +80,8 @@ func (j *evaluator) evaluateEncoded() {
 		isOffForMaintenance := sh.is(dead) && sh.Node.maintained()
 		return !sh.mayBeIntact() && !isOffForMaintenance
 	})
+	// distinct counts different shard numbers. A readable shard is on a living datanode, but may be damaged. One that
+	// may be intact has no known damage, but its datanode may not have reported it yet.
 	switch {
 	case j.distinct(func(sh Shard) bool { return sh.readable() || sh.mayBeIntact() }) < need:
 		j.Health = Missing
@@ -103,6 +106,7 @@ func (j *evaluator) evaluateEncoded() {
 	if j.Health != Healthy || len(j.Rebuilding) > 0 {
 		return
 	}
+	// With nothing to repair, a shard moves if the shards could be spread better over the failure domains.
 	if j.complete() && j.exposed() {
 		j.Health = MisReplicated
 		j.do(Action{Kind: Rebuild, Safer: true})
@@ -148,9 +152,10 @@ func (j *evaluator) exposed() bool {
 // shardsToRebuild returns the members of the replica set whose shards are lost or damaged, or have to move to other
 // nodes.
 func (j *evaluator) shardsToRebuild() (list []Shard) {
-	elsewhere := count(j.Shards, func(sh Shard) bool { return sh.Node.inService() && sh.mayBeIntact() })
+	inService := count(j.Shards, func(sh Shard) bool { return sh.Node.inService() && sh.mayBeIntact() })
 	var inMaintenance []Shard
 	for _, sh := range j.Shards {
+		// A node in maintenance may be switched off, and is expected back with its shard.
 		isIntactOrOff := sh.mayBeIntact() || sh.is(dead)
 		switch {
 		case sh.Node.maintained() && isIntactOrOff:
@@ -159,14 +164,16 @@ func (j *evaluator) shardsToRebuild() (list []Shard) {
 			list = append(list, sh)
 		}
 	}
-	// Shards in maintenance move only as far as too few would be in service even after the other rebuilds.
-	shortfall := max(j.ShardsElsewhere()-elsewhere-len(list), 0)
+	// ShardsElsewhere is how many shards must stay in service during a maintenance. Each shard in list will be in
+	// service after its rebuild. Only if that is still too few do shards in maintenance move as well.
+	shortfall := max(j.ShardsElsewhere()-inService-len(list), 0)
 	return append(list, inMaintenance[:min(shortfall, len(inMaintenance))]...)
 }
 
 // rebuild orders the replacement of a shard. The first choice is a node that already holds the shard as a stray,
 // because the node has returned, has received another node's disk, or has rebuilt the shard for an earlier leader. The
-// second choice is the shard's own node, if a rebuild there is likely to succeed.
+// second choice is the shard's own node, if a rebuild there is likely to succeed. Otherwise the action names no node,
+// and the planner chooses one.
 func (j *evaluator) rebuild(sh Shard) {
 	if sh.condition() == lacking {
 		j.Suspect = true
@@ -174,6 +181,7 @@ func (j *evaluator) rebuild(sh Shard) {
 			return // the report of the shard may only be late
 		}
 	}
+	// There is nothing to do while the shard's node has yet to report, or its rebuild is running.
 	if sh.condition() == unsure || slices.Contains(j.Rebuilding, sh.Number) {
 		return
 	}
@@ -208,7 +216,8 @@ func (j *evaluator) dropEncoding() {
 	mayHaveBlocks := count(j.Shards, func(sh Shard) bool {
 		isWrittenOff := sh.is(dead) && sh.Node.leaving()
 		if isWrittenOff && j.Info.Preserved {
-			return false // no fence will come, see mayLeaveEmpty
+			// A preserved container is never fenced, so the decommissioning of the dead node has to be enough.
+			return false
 		}
 		if sh.hasBlocks() || sh.is(unsure) {
 			return true
@@ -225,5 +234,7 @@ func (j *evaluator) dropEncoding() {
 		return
 	}
 	j.closeShards()
-	j.compare(toCompare{unverified: j.Info.Fenced}) // quarantines the blocks that were never committed
+	// After the fence, a comparison with om's list quarantines the blocks that were never committed, which empties the
+	// shards.
+	j.compare(toCompare{unverified: j.Info.Fenced})
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 )
 
-// tidy removes surplus members of the replica set if the others are sufficient.
+// tidy acts only on a container with enough sound replicas. It removes useless and surplus members from the replica
+// set, or adds a copy if that improves the placement. It also deletes replicas outside the replica set.
 func (j *evaluator) tidy() {
 	if j.sound < j.Factor {
 		return
@@ -27,6 +28,7 @@ func (j *evaluator) tidy() {
 		return // the replica set is changing; a later round judges the result
 	case j.sound > j.Factor:
 		j.Health = OverReplicated
+		// A sound member is given up only if no member is unconfirmed or in maintenance.
 		if j.sound == j.present && j.inMaintenance == 0 {
 			j.do(Action{Kind: Remove, Node: j.surplus()})
 		}
@@ -34,7 +36,7 @@ func (j *evaluator) tidy() {
 		j.Health = MisReplicated
 		j.do(Action{Kind: Copy, Safer: true})
 	}
-	j.removeSurplus()
+	j.removeSurplus() // the replicas on nodes that are not members
 }
 
 // removeSurplus deletes replicas on nodes that are not members of the replica set, if the members certainly hold all of

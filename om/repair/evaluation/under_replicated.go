@@ -14,7 +14,7 @@ func (j *evaluator) evaluateClosed() {
 	if !j.Info.InBackup() {
 		j.repairMembers()
 	}
-	need := j.need()
+	need := j.need() // the missing replicas, less the repairs and copies under way
 	// Until the fence, a slow writer may commit a block that om does not list yet.
 	mayGetCommit := j.hasBlocks && !j.Info.Fenced
 	switch {
@@ -22,7 +22,7 @@ func (j *evaluator) evaluateClosed() {
 		j.Health = Empty
 		j.evaluateEmpty()
 		return
-	case j.sources == 0 && !j.anyUnsure():
+	case j.sources == 0 && !j.anyUnsure(): // no living node has it, and no member has yet to report
 		j.Health = Missing
 		return
 	case !j.anyGood():
@@ -38,7 +38,7 @@ func (j *evaluator) evaluateClosed() {
 	case need > 0:
 		j.orderCopies(need)
 	default:
-		j.tidy()
+		j.tidy() // removes surplus replicas, or improves their placement
 	}
 }
 
@@ -48,8 +48,8 @@ func (j *evaluator) copyFromBackup() {
 	if !mayBegin || j.Goal.Unknown {
 		return
 	}
-	// convert writes shards straight from the backup, because the disks may have no space for replicas. But it refuses
-	// a container that lacks blocks.
+	// A container that is to be encoded gets no replica, for which the disks may have no space: convert writes its
+	// shards straight from the backup. But convert refuses a container that lacks blocks, so that one is copied here.
 	getsShards := j.needsConversion() && !j.Lacks
 	if !getsShards {
 		j.orderCopies(1)
@@ -92,11 +92,11 @@ func (j *evaluator) need() int { return j.missingReplicas() - j.repairing - j.Ar
 // orderCopies orders n copies, to nodes that still have an old replica if possible, else to nodes of the
 // caller's choice. Each copy replaces the least useful member of the replica set.
 func (j *evaluator) orderCopies(n int) {
-	if j.sources == 0 {
+	if j.sources == 0 { // no living node has the container
 		return
 	}
-	var going []string // the nodes to replace: first dead ones, then those beyond repair, then leaving ones
-	for _, want := range []func(Replica) bool{
+	var toReplace []string // the nodes to replace: first dead ones, then those beyond repair, then leaving ones
+	for _, shouldGo := range []func(Replica) bool{
 		func(r Replica) bool { return r.condition() == dead && !r.Node.maintained() },
 		func(r Replica) bool {
 			return r.is(lacking, damaged) && !j.repairable(r)
@@ -104,8 +104,8 @@ func (j *evaluator) orderCopies(n int) {
 		func(r Replica) bool { return r.Node.leaving() },
 	} {
 		for _, r := range j.members {
-			if want(r) && !slices.Contains(going, r.Node.ID) {
-				going = append(going, r.Node.ID)
+			if shouldGo(r) && !slices.Contains(toReplace, r.Node.ID) {
+				toReplace = append(toReplace, r.Node.ID)
 			}
 		}
 	}
@@ -121,15 +121,16 @@ func (j *evaluator) orderCopies(n int) {
 			a.Node = returned[0]
 			returned = returned[1:]
 		}
-		if len(going) > 0 {
-			a.Replaces = going[0]
-			going = going[1:]
+		if len(toReplace) > 0 {
+			a.Replaces = toReplace[0]
+			toReplace = toReplace[1:]
 		}
 		j.do(a)
 	}
 }
 
-// repairMembers repairs replicas in place.
+// repairMembers closes and repairs the members of the replica set on their own nodes. In any case, members whose
+// contents are unconfirmed are compared with om's list (repairDiffering).
 func (j *evaluator) repairMembers() {
 	if j.sound >= j.Factor { // unsound replicas are removed instead of repaired
 		j.repairDiffering()
@@ -166,16 +167,20 @@ func (j *evaluator) repairDiffering() {
 	j.compare(toCompare{unverified: j.needsVerification(), neverCompared: len(j.Strays) > 0})
 }
 
-// needsVerification reports whether the reports alone cannot show that the container's replicas are complete.
+// needsVerification reports whether the reports alone cannot show that the container's replicas are complete. They then
+// have to be compared with om's list of blocks.
 func (j *evaluator) needsVerification() bool {
+	// With enough sound members, the replicas outside the replica set are to be deleted. They must not hold the only
+	// copy of a block.
 	mayHaveFurtherBlocks := func(surplus Replica) bool { return !j.covered(surplus) }
 	if j.sound >= j.Factor && slices.ContainsFunc(j.others, mayHaveFurtherBlocks) {
 		return true
 	}
-	if !j.alone {
+	if !j.alone { // several replicas confirm each other if they have the same content
 		return !j.allAgree
 	}
-	// No second replica confirms a single one, so it is verified before anything else is given up.
+	// Nothing confirms a single replica. So it is verified if other replicas or stray shards are to be given up in its
+	// favour.
 	replacesOthers := j.present >= j.Factor && len(j.members)+len(j.others) > 1
 	return replacesOthers || len(j.Strays) > 0
 }
@@ -187,6 +192,7 @@ type toCompare struct {
 }
 
 // compare orders the selected replicas or shards, and all QUASI_CLOSED ones, to be reconciled with om's list of blocks.
+// A replica is Compared if that has ever been done, and Verified if it also has not changed since.
 func (j *evaluator) compare(which toCompare) {
 	which.unverified = which.unverified || j.AllMayLackBlocks()
 	for _, r := range j.members {

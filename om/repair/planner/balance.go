@@ -114,7 +114,8 @@ func (u utilization) isUneven(threshold float64) bool {
 	return false
 }
 
-// fullest returns the fullest datanode above the mean that offers containers, or "".
+// fullest returns the fullest datanode that is fuller than the mean and has a container that may move, or "". offers
+// lists the movable containers by datanode.
 func (u utilization) fullest(offers map[string][]*evaluation.Container) (fullest string) {
 	most := u.mean
 	for id, list := range offers {
@@ -129,7 +130,9 @@ func (u utilization) fullest(offers map[string][]*evaluation.Container) (fullest
 	return fullest
 }
 
-// balance plans moves. Each is from the datanode that is then the fullest, because writes need space on several.
+// balance plans moves that even out the datanodes, and records the outcome in p.Balanced. Each move is from the
+// datanode that is the fullest after the moves so far. That relieves all full datanodes in turn, which matters because
+// a write needs space on several.
 func (p *plan) balance(b *Balance) {
 	u := p.utilization(b.Offers.surplus)
 	isMoving := len(p.load.moves) > 0
@@ -137,7 +140,7 @@ func (p *plan) balance(b *Balance) {
 		p.Balanced.Balanced = !isMoving
 		return
 	}
-	for _, s := range p.load.moves {
+	for _, s := range p.load.moves { // the running moves count as done
 		u.shift(s.Replaces, s.Node, s.Bytes)
 	}
 	isHeldUp := false
@@ -187,7 +190,8 @@ func (p *plan) move(c *evaluation.Container, from, to string) bool {
 func (p *plan) receiver(u utilization, c *evaluation.Container, from string) (best string) {
 	bytes := copyBytes(c)
 	others := c.DomainsWithout(from)
-	exposure := c.Exposure(c.DomainsWithout(""))
+	exposureNow := c.Exposure(c.DomainsWithout(""))
+	// A share says how full a datanode is, between 0 and 1. This is the giver's share after the move.
 	giverAfter := u.share[from] - float64(bytes)/max(u.size[from], 1)
 	for _, n := range p.targets {
 		if u.size[n.ID] == 0 || !p.mayHold(c, n) {
@@ -200,7 +204,7 @@ func (p *plan) receiver(u utilization, c *evaluation.Container, from string) (be
 		if !isEmptiest || !fits {
 			continue
 		}
-		if c.Exposure(append(others, n.Domain)) <= exposure {
+		if c.Exposure(append(others, n.Domain)) <= exposureNow {
 			best = n.ID
 		}
 	}

@@ -40,6 +40,7 @@ type Damage struct {
 // replaceBlocks plans the repair of bad blocks, which comes before all other work.
 func (p *plan) replaceBlocks(d Damage) {
 	c := &d.Container
+	// The first two cases plan nothing, and the blocks wait for a later round.
 	switch {
 	case p.Datanodes[d.Node].Health == fleet.Dead: // the datanode may come back; if not, it is replaced
 	case d.Check.awaitsBackup(c, d.Node): // the check goes first, and may restore the blocks
@@ -60,7 +61,8 @@ func (check *Check) awaitsBackup(c *evaluation.Container, node string) bool {
 	return !check.Ordered[node] && c.Info.State >= dnpb.ContainerState_CLOSED
 }
 
-// isBeyondRepair reports whether a datanode's log is damaged or gone as a whole, and has too few sources.
+// isBeyondRepair reports whether a node's replica or shard is damaged as a whole, or its shard is gone, while there are
+// too few sources to write it again.
 func (p *plan) isBeyondRepair(c *evaluation.Container, node string) bool {
 	if len(p.sources(c, repairOf(c, node))) >= max(c.Scheme().Data, 1) {
 		return false
@@ -76,16 +78,16 @@ func (p *plan) isBeyondRepair(c *evaluation.Container, node string) bool {
 // replica is compared too, to remove blocks that were never committed.
 func (p *plan) check(c *evaluation.Container, check *Check) {
 	planned := CheckSteps{Container: c.Info.Id, Check: check}
-	share := checkShare // a regular check leaves most of the limits on orders to repairs
+	shareOfLimits := checkShare // a regular check leaves most of the limits on orders to repairs
 	if check.Urgent {
-		share = 1
+		shareOfLimits = 1
 	}
 	for _, member := range c.Members() {
 		if check.Ordered[member.Node.ID] || member.Node.Health == fleet.Dead {
 			continue
 		}
 		var s *Step
-		if !member.Busy && p.withinLimits(member.Node.ID, "", share) {
+		if !member.Busy && p.withinLimits(member.Node.ID, "", shareOfLimits) {
 			s = p.repair(c, member.Node.ID, nil)
 		}
 		if s == nil {
@@ -98,6 +100,7 @@ func (p *plan) check(c *evaluation.Container, check *Check) {
 		}
 		planned.Steps = append(planned.Steps, s)
 	}
+	// Dead members were skipped above. If the container is lost with them, other nodes fetch it from the backup.
 	if check.Backup != nil && !p.fetchAgain(c, check) {
 		planned.More = true
 	}
@@ -111,6 +114,8 @@ func (p *plan) check(c *evaluation.Container, check *Check) {
 // datanodes have after the new replicas or shards were found complete, and the block would be deleted when those
 // datanodes return.
 func (p *plan) fetchAgain(c *evaluation.Container, check *Check) bool {
+	// There is nothing to plan or to wait for if the container can never be fenced, is being copied already, or can be
+	// read without the backup.
 	neverFenced := c.Info.Preserved && !c.Info.Fenced
 	if neverFenced || c.Arriving > 0 {
 		return true
@@ -118,7 +123,7 @@ func (p *plan) fetchAgain(c *evaluation.Container, check *Check) bool {
 	if evaluation.Evaluate(*c).Health != evaluation.Missing {
 		return true
 	}
-	before := len(p.Steps)
+	firstNewStep := len(p.Steps)
 	for i, shard := range c.Shards {
 		if shard.Node.Health == fleet.Dead && !slices.Contains(c.Rebuilding, i) {
 			p.rebuild(c, evaluation.Action{Kind: evaluation.Rebuild, Shard: i, Replaces: shard.Node.ID})
@@ -131,10 +136,11 @@ func (p *plan) fetchAgain(c *evaluation.Container, check *Check) bool {
 			p.order(&Step{Action: a, Container: c.Info.Id, Bytes: copyBytes(c)})
 		}
 	}
+	// If any datanode is at its limit of orders, a step may have been left out, so a later round has to try again.
 	isLimited := slices.ContainsFunc(p.targets, func(n Datanode) bool { return !p.withinLimits(n.ID, "", 1) })
 	// The steps that were just planned get the backup as a source.
-	for i, s := range p.Steps[before:] {
-		s.Fences = i == 0 && !c.Info.Fenced // if this step fails, the others are skipped
+	for i, s := range p.Steps[firstNewStep:] {
+		s.Fences = i == 0 && !c.Info.Fenced // the first step fences; if it fails, the others are skipped
 		s.Check = check
 		s.Sources = append(s.Sources, Source{Node: check.Backup})
 	}

@@ -38,7 +38,8 @@ type Cluster struct {
 	layouts map[ompb.Scheme]*layout
 }
 
-// NewCluster returns the cluster with these facts.
+// NewCluster returns the cluster with these facts. Its targets for new replicas and shards are the healthy datanodes in
+// service that have reported all their containers, ordered by id.
 func NewCluster(f Facts) *Cluster {
 	c := &Cluster{Facts: f, absent: findAbsentMachines(f.Datanodes), layouts: map[ompb.Scheme]*layout{}}
 	for _, id := range slices.Sorted(maps.Keys(f.Datanodes)) {

@@ -20,8 +20,8 @@ func isConversion(c *evaluation.Container, a evaluation.Action) bool {
 	return a.Kind == evaluation.Encode || decodes
 }
 
-// convert plans all replicas or shards that the conversion of a container still needs, or none. Many conversions that
-// each lack one could not finish, and would only fill the disks. The emptiest level that has enough datanodes is used.
+// convert plans all replicas or shards that the conversion of a container still needs, or none. Otherwise many
+// conversions could each lack one target, never finish, and only fill the disks.
 func (p *plan) convert(c *evaluation.Container, actions []evaluation.Action) {
 	actions = slices.DeleteFunc(slices.Clone(actions), func(a evaluation.Action) bool { return !isConversion(c, a) })
 	if len(actions) == 0 || len(p.load.rebuilds[c.Info.Id]) > 0 {
@@ -34,11 +34,12 @@ func (p *plan) convert(c *evaluation.Container, actions []evaluation.Action) {
 	if p.isTrial {
 		stop = overdrawn // the trial passes all levels, to find out how much space is missing
 	}
+	// First only datanodes with much free space are tried, and then fuller ones, as far as this work may fill them.
 	for level := diskspace.BackfillFull; level <= stop; level++ {
 		targets := p.conversionTargets(c, to, level, why)
 		var steps []*Step
 		if to.Shards() > 0 {
-			steps = p.encode(c, actions[0], targets)
+			steps = p.encode(c, actions[0], targets) // one action stands for all shards
 		} else {
 			steps = p.decode(c, actions, targets)
 		}
@@ -64,13 +65,14 @@ func (p *plan) mayConvert(node string, container uint64) bool {
 	return isAllowed && !p.load.IsTaken(container, node)
 }
 
-// conversionTargets returns the datanodes that can take a part of a container in another scheme before a level. Those
-// that can begin now come first, and then the emptiest ones.
+// conversionTargets returns the datanodes that can take a shard or replica of a container in the scheme to, without
+// getting fuller than level. Those that can begin now come first, and among equals the emptiest ones.
 func (p *plan) conversionTargets(c *evaluation.Container, to ompb.Scheme, level diskspace.Level,
 	why need) []fleet.Candidate {
 	nodes := slices.DeleteFunc(p.working(), func(n Datanode) bool {
-		needed := p.levelFor(n, c.ShardBytes(to))
-		lacksSpace := needed > level || p.awaitsDeletions(n, needed, why)
+		levelAfter := p.levelFor(n, c.ShardBytes(to))
+		lacksSpace := levelAfter > level || p.awaitsDeletions(n, levelAfter, why)
+		// A datanode gets only one order for a container at a time.
 		return lacksSpace || p.load.IsTaken(c.Info.Id, n.ID)
 	})
 	waits := func(n Datanode) int { return oneIf(!p.mayConvert(n.ID, c.Info.Id)) }
@@ -92,6 +94,7 @@ func (p *plan) encode(c *evaluation.Container, a evaluation.Action, targets []fl
 		}
 	}
 	targets = slices.DeleteFunc(targets, func(n fleet.Candidate) bool { return slices.Contains(a.Nodes, n.ID) })
+	// One datanode is chosen for each "". first replaces the random choice, so that the plan is reproducible.
 	chosen := fleet.Spread(targets, len(a.Nodes)-len(domains), domains, scheme.Parity, first)
 	if !p.layout(scheme).allows(append(domains, fleet.Domains(chosen)...)) {
 		return nil
@@ -128,7 +131,9 @@ func (p *plan) decode(c *evaluation.Container, copies []evaluation.Action, targe
 		}
 	}
 	targets = slices.DeleteFunc(targets, func(n fleet.Candidate) bool { return hasReplica(c, n.ID) })
+	// first replaces the random choice, so that the plan is reproducible.
 	chosen := fleet.Choose(targets, len(copies), domains, first)
+	// A copy that names no node yet gets the next of the chosen ones.
 	for _, a := range copies {
 		if a.Node == "" && len(chosen) == 0 {
 			return nil

@@ -84,6 +84,7 @@ func (p *plan) writeElsewhere(c *evaluation.Container, a evaluation.Action) bool
 	if a.Node == "" {
 		return false
 	}
+	// The step is nil if it cannot be ordered now. The target exists all the same, so the result is true.
 	if s := p.newCopy(c, a); s != nil {
 		p.noteWrite(s, why, func(f Forecast) diskspace.Work { return f.copyWork(why, s.Node) })
 		p.add(s)
@@ -103,8 +104,9 @@ func (p *plan) write(c *evaluation.Container, a evaluation.Action) {
 func (p *plan) newCopy(c *evaluation.Container, a evaluation.Action) *Step {
 	a.Encoding = c.Info.Encoding
 	s := &Step{Action: a, Container: c.Info.Id, Sources: p.sources(c, a), Bytes: copyBytes(c)}
-	// If the datanode has returned under a new id, its replica may be the only one. That replica needs no source, and
-	// is only compared with om's list.
+	// The target may hold the replica or shard already, and then fewer bytes are to be written. Such a replica needs no
+	// source: after a datanode has returned under a new id, it may be the only one, and is just compared with om's
+	// list.
 	isHeld := false
 	for _, old := range allCopies(c) {
 		if concerns(a, old) && old.Report != nil {
@@ -174,7 +176,9 @@ func (p *plan) sources(c *evaluation.Container, a evaluation.Action) (list []Sou
 			continue
 		}
 		if !c.Info.Fenced && isHandedOver(c, from) {
-			continue // the node may be switched off, and before the fence, an order fails unless every source answers
+			// This shard is on a decommissioned node, which may be switched off, and a member has the same shard.
+			// Listing it would be a risk: before the fence, an order fails unless every source answers.
+			continue
 		}
 		if isTarget := concerns(a, from); !isTarget {
 			list = append(list, Source{n.Address, from.ID()})

@@ -57,7 +57,9 @@ type trialWrite struct {
 	beyondStop int64           // the same for the level at which its work stops in the trial
 }
 
-// noteWrite records a write of the trial, before its step is added.
+// noteWrite records how full a step would make its datanode, if the plan is the trial of all repairs. It must be called
+// before the step is added. beyondFull and beyondStop are the bytes by which the write passes the level Full and the
+// limit of its kind of work; they are negative if it fits.
 func (p *plan) noteWrite(s *Step, why need, work func(Forecast) diskspace.Work) {
 	if !p.isTrial {
 		return
@@ -88,7 +90,9 @@ func (c *Cluster) TryRepairs(findings []Finding) Forecast {
 	f := p.judge()
 	p.addShortfalls(&f)
 	p.addWithoutTarget(&f, findings)
-	if len(f.Shortfalls) == 0 { // otherwise conversions, which can wait, would hide how little a repair needs
+	// What conversions lack is reported only if the repairs lack nothing. Conversions can wait, and their needs would
+	// hide how little space would let the repairs finish.
+	if len(f.Shortfalls) == 0 {
 		f.Shortfalls = p.tryWaitingConversions(findings)
 	}
 	return f
@@ -110,9 +114,10 @@ func (p *plan) addWithoutTarget(f *Forecast, findings []Finding) {
 	}
 }
 
-// tryWaitingConversions continues the trial with the conversions that cannot begin, and returns what they lack.
+// tryWaitingConversions continues the trial, which is a plan that ignores the limits on space, with the conversions
+// that wait only for space. It returns how many bytes each datanode lacks for them.
 func (p *plan) tryWaitingConversions(findings []Finding) []Shortfall {
-	p.writes = nil
+	p.writes = nil // only the writes of these conversions are to count below
 	for _, f := range findings {
 		lacksOnlySpace := f.Verdict.Waits == evaluation.ForDatanodes && p.layout(f.Verdict.Wanted).possible
 		if !lacksOnlySpace {
@@ -129,6 +134,7 @@ func (p *plan) tryWaitingConversions(findings []Finding) []Shortfall {
 	}
 	missing := map[string]int64{}
 	for _, w := range p.writes {
+		// beyondStop is how far the datanode is over its limit after this write. The worst point counts.
 		missing[w.node] = max(missing[w.node], w.beyondStop)
 	}
 	return p.shortfalls(missing)
@@ -142,15 +148,17 @@ func (p *plan) judge() Forecast {
 		return f
 	}
 	// The usable space for uploads, before and after all writes of the trial.
-	now := p.usable(func(n Datanode) int64 { return n.Space.Available(diskspace.Upload) })
+	before := p.usable(func(n Datanode) int64 { return n.Space.Available(diskspace.Upload) })
 	after := p.usable(func(n Datanode) int64 { return p.available(n, diskspace.Full) })
 	for _, n := range p.targets {
-		// A datanode may pass Full only if uploads have stopped anyway, or if it ends up beyond that level. One that
-		// passed Full only for a while would stop uploads that "after" counts on.
-		f.Tight[n.ID] = now == 0 || p.available(n, diskspace.Full) < 0
+		// Tight allows a datanode to pass the level Full, at which it takes no uploads. That costs nothing more if
+		// uploads have stopped anyway, or if the datanode ends up beyond Full. Any other datanode would refuse uploads
+		// for a while, although its space is counted as usable.
+		f.Tight[n.ID] = before == 0 || p.available(n, diskspace.Full) < 0
 	}
+	// Does every write stay within its limit, supposing that repairs and removals are allowed to go that far?
 	isPossible := !slices.ContainsFunc(p.writes, func(w trialWrite) bool { return w.level > w.work(f).StopsAt() })
-	f.RepairsFit = isPossible && 2*after >= now // nobody has asked for a repair, so it must leave half of the space
+	f.RepairsFit = isPossible && 2*after >= before // nobody has asked for a repair, so it must leave half of the space
 	leavesSomeSpace := isPossible && after > 0
 	f.RemovalsFit = f.RepairsFit || leavesSomeSpace
 	return f
@@ -171,7 +179,7 @@ func (c *Cluster) newTrial() *plan {
 // deleted some minutes after the container is complete.
 func (p *plan) leftovers(f *Finding) []evaluation.Shard {
 	c := &f.Container
-	if c.Info.Preserved {
+	if c.Info.Preserved { // nothing of such a container is deleted
 		return nil
 	}
 	steps := p.load.additions(c.Info.Id)
@@ -191,7 +199,8 @@ func isDeletedFirst(v evaluation.Verdict, old evaluation.Shard) bool {
 
 func adds(a evaluation.Action) bool { return a.Kind == evaluation.Copy || a.Kind == evaluation.Rebuild }
 
-// try plans the new replicas and shards of a container, and counts those that are then deleted as free space.
+// try adds a container to the trial of all repairs. It plans the new replicas and shards, and counts the old ones that
+// are deleted afterwards as free space.
 func (p *plan) try(f *Finding) {
 	c := &f.Container
 	for _, a := range f.Verdict.Actions {
@@ -199,7 +208,9 @@ func (p *plan) try(f *Finding) {
 			p.act(c, a)
 		}
 	}
-	if p.load.needOf(c) != improvement { // a conversion may have to replace the repair
+	// If the container needs a repair or a removal, a conversion may have to do that job. It is planned even if the
+	// container is still too young for it.
+	if p.load.needOf(c) != improvement {
 		p.convert(c, actionsWhenOld(f))
 	}
 	steps := p.load.additions(c.Info.Id)
@@ -213,7 +224,8 @@ func (p *plan) try(f *Finding) {
 		}
 	}
 	for _, old := range p.leftovers(f) {
-		if !isDeletedFirst(f.Verdict, old) { // TryRepairs has counted the others
+		// TryRepairs has already counted the leftovers whose deletion does not wait for these steps.
+		if !isDeletedFirst(f.Verdict, old) {
 			p.freed[old.Node.ID] += bytesOnDisk(old.Replica)
 		}
 	}
@@ -229,7 +241,8 @@ func actionsWhenOld(f *Finding) []evaluation.Action {
 	return evaluation.Evaluate(old).Actions
 }
 
-// usable returns how many bytes of objects fit if uploads may use so many bytes of each datanode.
+// usable returns how many bytes of objects the cluster can take, if uploads may write available(n) bytes to each
+// datanode n.
 func (c *Cluster) usable(available func(Datanode) int64) uint64 {
 	var working []fleet.Candidate
 	for _, n := range c.targets {
@@ -250,7 +263,8 @@ func (p *plan) addShortfalls(f *Forecast) {
 	for _, w := range p.writes {
 		n := p.Datanodes[w.node]
 		limit := w.work(*f).StopsAt()
-		if n.Space.Remaining == 0 { // a datanode does not report how much of its reserve is left, which may be nothing
+		// Remaining excludes the datanode's reserve. At 0, the reserve may be used up too, so no write counts on it.
+		if n.Space.Remaining == 0 {
 			limit = min(limit, diskspace.Reserve)
 		}
 		if w.level <= limit {
@@ -261,7 +275,8 @@ func (p *plan) addShortfalls(f *Forecast) {
 			limit = diskspace.Full // with that much space, the forecast lets the removal finish
 		}
 		short := -p.available(n, limit) // how far the datanode is beyond the limit at the end of the trial
-		if w.level > diskspace.Full {   // the write may need space that is free again in the end
+		// The peak may be higher than the end, because old copies are deleted only after the write.
+		if w.level > diskspace.Full {
 			short = max(short, w.beyondFull)
 		}
 		if short >= 0 {
@@ -290,7 +305,7 @@ func (c *Cluster) LacksSpare(container *evaluation.Container, v evaluation.Verdi
 			return false // the conversion replaces all shards
 		}
 		needsTarget := a.Kind == evaluation.Rebuild && a.Node == ""
-		if needsTarget && !a.Safer {
+		if needsTarget && !a.Safer { // a move that only improves the spread is optional
 			needed++
 		}
 	}

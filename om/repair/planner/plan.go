@@ -99,6 +99,7 @@ func (p *plan) repairContainer(f *Finding) {
 		if isConversion(c, a) || isDeletion(a) {
 			continue // conversions follow all repairs, and f.Deletions has the deletions that are due
 		}
+		// A check that reads from the backup goes first. A repair without the backup would keep failing, and delay it.
 		repairsMember := a.Kind == evaluation.Repair && isMember(c, a.Node)
 		yieldsToCheck := repairsMember && f.Check.awaitsBackup(c, a.Node)
 		if !yieldsToCheck {
@@ -121,7 +122,7 @@ func isDeletion(a evaluation.Action) bool {
 
 func isMember(c *evaluation.Container, node string) bool { return slices.Contains(c.Info.Nodes, node) }
 
-// act plans one action.
+// act turns one action into a step of the plan, and chooses the datanodes that the action leaves open.
 func (p *plan) act(c *evaluation.Container, a evaluation.Action) {
 	s := &Step{Action: a, Container: c.Info.Id}
 	switch a.Kind {
@@ -130,10 +131,12 @@ func (p *plan) act(c *evaluation.Container, a evaluation.Action) {
 	case evaluation.Rebuild:
 		p.rebuild(c, a)
 	case evaluation.Repair:
-		p.repair(c, a.Node, nil)
+		p.repair(c, a.Node, nil) // nil: all blocks
 	case evaluation.Adopt:
+		// The action names the node that leaves an empty container. The step also needs a node to take its place.
 		s.Replaces = a.Node
-		if s.Node = p.target(c, s.Action, urgent); s.Node != "" { // the container is empty, so any disk has space
+		// Nothing is written, so the need is given as urgent, which accepts the fullest disks.
+		if s.Node = p.target(c, s.Action, urgent); s.Node != "" {
 			p.add(s)
 		}
 	case evaluation.Switch:
@@ -173,8 +176,9 @@ func (p *plan) withinLimits(target, source string, share float64) bool {
 		return true
 	}
 	ofAllNodes := float64(p.OrdersPerNode * len(p.targets))
+	// OrdersInAll is a fraction of what all datanodes together could take.
 	clusterLimit := max(1, int(math.Ceil(p.OrdersInAll*ofAllNodes*share)))
-	if p.load.heavy >= clusterLimit {
+	if p.load.heavy >= clusterLimit { // the copies, rebuilds and repairs that are running or planned
 		return false
 	}
 	isSourceFree := source == "" || p.load.from[source] < p.OrdersPerNode

@@ -29,6 +29,8 @@ func (c *Cluster) layout(scheme ompb.Scheme) *layout {
 	if l := c.layouts[scheme]; l != nil {
 		return l
 	}
+	// exposure is the best that the datanodes that are up can achieve. tolerance is what new shards must survive. It
+	// follows from all permanent datanodes, up or not, so that an outage does not lower the requirement.
 	l := &layout{
 		scheme:    scheme,
 		width:     cmp.Or(scheme.Shards(), c.Replicas),
@@ -91,9 +93,10 @@ func (c *Cluster) Fits(container *evaluation.Container, to ompb.Scheme) bool {
 		return false
 	}
 	why := c.Running.needOf(container)
-	if why != improvement {
+	if why != improvement { // the conversion replaces a repair or a removal
 		return true
 	}
+	// The kind of work decides how full the disks may get. For an improvement, it does not depend on the forecast.
 	work := Forecast{}.conversionWork(why, container, to, c.Replicas)
 	return c.largestShard(to, work.StopsAt()) >= int64(container.ShardBytes(to))
 }
@@ -107,24 +110,25 @@ const spareFactor = 4
 // spare; dependsOnSpace reports that case.
 func (c *Cluster) Worthwhile(container *evaluation.Container, wanted ompb.Scheme,
 	minBytes uint64) (_ ompb.Scheme, dependsOnSpace bool) {
-	has := container.Scheme()
+	current := container.Scheme()
 	bytes, blocks := container.Size()
-	isLittle := blocks > 0 && bytes < minBytes
+	isSmallContainer := blocks > 0 && bytes < minBytes
 	const slack = 1 << 10 // a stored piece is a little longer than its block
 	hasSmallBlocks := blocks > 0 && bytes/blocks <= ompb.SmallBlock+slack
-	if has.Data <= 1 && hasSmallBlocks {
+	if current.Data <= 1 && hasSmallBlocks { // with at most one data shard, each datanode has a full copy
 		wanted = wanted.Copies()
 	}
 	hasBegun := c.Running.Converts(container.Info.Id) || container.Begun(wanted)
-	isOnlyWider := has.Parity == wanted.Parity && has.Data < wanted.Data
+	isOnlyWider := current.Parity == wanted.Parity && current.Data < wanted.Data
+	// A conversion that has begun is finished, whatever the free space is now.
 	widens := isOnlyWider && !hasBegun
-	copiesAreAsSafe := has.Shards() == 0 && wanted.Parity <= 2 // three replicas survive two losses
+	copiesAreAsSafe := current.Shards() == 0 && wanted.Parity <= 2 // three replicas survive two losses
 	onlySavesSpace := copiesAreAsSafe || widens
 	switch {
-	case isLittle && onlySavesSpace:
-		return has, false
+	case isSmallContainer && onlySavesSpace:
+		return current, false
 	case widens && c.largestShard(wanted, diskspace.Full) < int64(spareFactor*container.ShardBytes(wanted)):
-		return has, true
+		return current, true // the datanodes lack space for spareFactor times the new shards
 	}
 	return wanted, widens
 }

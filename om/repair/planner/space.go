@@ -48,6 +48,7 @@ func nodesFreeingSpace(findings []Finding) map[string]bool {
 	nodes := map[string]bool{}
 	for _, f := range findings {
 		v := f.Verdict
+		// Old copies go after the Switch that ends a conversion, or once neither a repair nor a conversion needs them.
 		switches := len(v.Actions) == 1 && v.Actions[0].Kind == evaluation.Switch
 		isComplete := v.Health == evaluation.Healthy || v.Health == evaluation.OverReplicated
 		needsNoOldCopy := isComplete && v.Waits == ""
@@ -73,7 +74,8 @@ const (
 	urgent                  // one more failed disk would lose the container
 )
 
-// needOf returns why a container needs work, given the orders in l.
+// needOf returns why a container needs work, given the orders in l. The result is improvement if nothing is wrong with
+// it.
 func (l *Load) needOf(c *evaluation.Container) need {
 	members := c.Members()
 	isLeaving := func(r evaluation.Replica) bool { return r.Node.State == ompb.Decommissioning }
@@ -81,7 +83,7 @@ func (l *Load) needOf(c *evaluation.Container) need {
 		return r.Node.State != ompb.InService || !(evaluation.Shard{Replica: r}).Sound()
 	}
 	switch {
-	case l.isUrgent(c):
+	case l.isUrgent(c): // one more failed disk would lose the container
 		return urgent
 	case slices.ContainsFunc(members, isLeaving):
 		return removal
@@ -95,6 +97,7 @@ func (l *Load) needOf(c *evaluation.Container) need {
 // planned. A member of the replica set that is being decommissioned protects the container as long as the member works.
 func (l *Load) isUrgent(c *evaluation.Container) bool {
 	rebuilds := l.rebuilds[c.Info.Id]
+	// Spare is how many more copies may be lost. It counts only members in service, so leaving ones are added below.
 	spare := evaluation.Evaluate(*c).Spare + l.Arriving(c.Info.Id) + len(rebuilds)
 	for _, member := range c.Members() {
 		isMoving := slices.ContainsFunc(rebuilds, func(r *Step) bool { return r.Replaces == member.Node.ID })
@@ -123,6 +126,8 @@ func (f Forecast) copyWork(why need, node string) diskspace.Work {
 		return diskspace.Balancing
 	case why == urgent:
 		return diskspace.UrgentRepair
+	// fits means that the disks have space for all such work together. A Tight datanode has to pass the level Full for
+	// that.
 	case f.fits(why) && f.Tight[node]:
 		return diskspace.TightRepair
 	case f.fits(why):
@@ -135,14 +140,14 @@ func (f Forecast) copyWork(why need, node string) diskspace.Work {
 // filled.
 func (f Forecast) conversionWork(why need, c *evaluation.Container, to ompb.Scheme, replicas int) diskspace.Work {
 	switch {
-	case why == urgent, c.Begun(to), f.fits(why):
+	case why == urgent, c.Begun(to), f.fits(why): // fits: it replaces a repair or removal for which there is space
 		return diskspace.NeededConversion
-	case overhead(to, replicas) <= overhead(c.Scheme(), c.Factor):
+	case overhead(to, replicas) <= overhead(c.Scheme(), c.Factor): // the new scheme takes no more space
 		return diskspace.SavingConversion
 	case why == improvement:
 		return diskspace.GrowingConversion
 	}
-	return diskspace.Repair
+	return diskspace.Repair // it replaces a repair or removal for which space is lacking
 }
 
 // overhead returns the bytes on disk for each byte of data. The zero scheme stands for the given number of replicas.

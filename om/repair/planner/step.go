@@ -89,20 +89,20 @@ func (l *Load) clone() *Load {
 // with is like append, but never writes to the array of steps, which clones share.
 func with(steps []*Step, s *Step) []*Step { return append(steps[:len(steps):len(steps)], s) }
 
-// Add adds an order.
+// Add counts a running or planned order in the load of its target, its first source and its container.
 func (l *Load) Add(s *Step) {
 	l.taken[replica{s.Container, s.Node}] = true
 	l.Busy[s.Container] = true
-	if s.IsHeavy() {
+	if s.IsHeavy() { // a copy, rebuild or repair, which counts towards the limits on orders
 		l.heavy++
 		l.to[s.Node]++
 		l.from[s.FirstSource()]++
 	}
-	if s.Adds() {
+	if s.Adds() { // a new replica or shard, which needs space
 		l.incoming[s.Node] += s.Bytes
 	}
 	if s.Kind == evaluation.Copy {
-		l.copies[s.Container] = with(l.copies[s.Container], s)
+		l.copies[s.Container] = with(l.copies[s.Container], s) // appends without changing clones of l
 	}
 	if s.Kind == evaluation.Rebuild && !s.Converts {
 		l.rebuilds[s.Container] = with(l.rebuilds[s.Container], s)

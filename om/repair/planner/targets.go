@@ -37,6 +37,7 @@ func (p *plan) target(c *evaluation.Container, a evaluation.Action, why need) st
 	if len(options) == 0 {
 		return ""
 	}
+	// If all of the best options are busy, the action waits instead of taking a worse one.
 	best := slices.MinFunc(options, compareOptions)
 	var chosen option
 	for _, o := range options {
@@ -44,14 +45,16 @@ func (p *plan) target(c *evaluation.Container, a evaluation.Action, why need) st
 		if compareOptions(o, best) != 0 || !isEmptier {
 			continue
 		}
-		if p.withinLimits(o.node.ID, "", 1) && !p.awaitsDeletions(o.node, o.level, why) {
+		const anySource, wholeLimit = "", 1
+		if p.withinLimits(o.node.ID, anySource, wholeLimit) && !p.awaitsDeletions(o.node, o.level, why) {
 			chosen = o
 		}
 	}
 	return chosen.node.ID
 }
 
-// options returns the datanodes that may get the replica or shard of an action, now or in their turn.
+// options returns the datanodes that may get the replica or shard of an action, even if they are busy now. Each option
+// has the figures by which the caller ranks it.
 func (p *plan) options(c *evaluation.Container, a evaluation.Action, why need) []option {
 	others := p.domainsBesides(c, a.Replaces)
 	barred := p.barredMachines(c, a.Replaces)
@@ -60,9 +63,9 @@ func (p *plan) options(c *evaluation.Container, a evaluation.Action, why need) [
 	options := make([]option, 0, len(p.targets))
 	var mostFree int64
 	for _, n := range p.targets {
-		level := p.levelFor(n, bytes)
-		stop := p.Forecast.copyWork(why, n.ID).StopsAt()
-		isRefused := level > stop && !p.isTrial
+		level := p.levelFor(n, bytes) // how full the datanode would get
+		allowedLevel := p.Forecast.copyWork(why, n.ID).StopsAt()
+		isRefused := level > allowedLevel && !p.isTrial // a trial goes on, to find out how much space is missing
 		if isRefused {
 			continue
 		}
@@ -75,12 +78,13 @@ func (p *plan) options(c *evaluation.Container, a evaluation.Action, why need) [
 			o = option{exposure: c.Exposure(domains), oneMachine: oneIf(dependsOnOneMachine(c, domains))}
 			byDomain[n.Domain] = o
 		}
+		// An action with Safer only serves a better spread over the failure domains.
 		if a.Safer && !isSafer(c, others, n.Domain, o.exposure) {
 			continue
 		}
 		o.node = n
 		o.level = level
-		o.overdrawn = oneIf(level > stop)
+		o.overdrawn = oneIf(level > allowedLevel)
 		o.free = p.available(n, diskspace.Full) - int64(bytes)
 		options = append(options, o)
 		mostFree = max(mostFree, o.free)
@@ -156,7 +160,8 @@ func bytesOnDisk(r evaluation.Replica) uint64 {
 }
 
 // filled returns the nodes of a Switch with each "" replaced by a registered node, or nil if there are too few nodes.
-// It prefers nodes that can rebuild the shard. Any other node is later replaced like a failed datanode.
+// It prefers nodes that can rebuild the shard. Any other node is later replaced like a failed datanode. nodes[i] is to
+// hold shard i, and "" marks a shard that no node has.
 func (p *plan) filled(nodes []string) []string {
 	if !slices.Contains(nodes, "") {
 		return nodes
