@@ -56,23 +56,24 @@ func (i *Processes) Admit(hb *dnpb.Heartbeat, closed <-chan struct{}) error {
 	defer i.mu.Unlock()
 	id := hb.Node.Id
 	now := i.now()
-	n := i.nodes[id]
-	isRival := n != nil && n.number != hb.Process
-	if isRival && n.running(now, i.stale) {
-		return n.refuse(hb)
+	admitted := i.nodes[id]
+	isRival := admitted != nil && admitted.number != hb.Process
+	if isRival && admitted.running(now, i.stale) {
+		return admitted.refuse(hb)
 	}
-	if n != nil && n.bansClone(hb.Node.Address, now) {
+	// A clone was once caught running at the same time, so it must not slip in during a mere restart.
+	if admitted != nil && admitted.bansClone(hb.Node.Address, now) {
 		return ozerr.New(ozerr.Unavailable, "datanode %s at %s has run beside its twin at %s, "+
-			"and takes over only if that twin stays away for %s", id, n.clone, n.address, cloneBan)
+			"and takes over only if that twin stays away for %s", id, admitted.clone, admitted.address, cloneBan)
 	}
-	if n == nil || isRival {
-		n = &process{number: hb.Process}
-		i.nodes[id] = n
+	if admitted == nil || isRival {
+		admitted = &process{number: hb.Process}
+		i.nodes[id] = admitted
 	}
-	n.address = hb.Node.Address
-	n.seen = now
-	n.closed = closed
-	n.beats++
+	admitted.address = hb.Node.Address
+	admitted.seen = now
+	admitted.closed = closed
+	admitted.beats++ // proves to a waiting rival that this process still runs
 	return nil
 }
 
@@ -92,8 +93,9 @@ func (n *process) running(now time.Time, stale time.Duration) bool {
 	}
 }
 
-// refuse returns the error for a second process of the datanode. That process may be a restart, so it only has to wait
-// until further heartbeats prove that the admitted process n still runs.
+// refuse returns the error for a second process of the datanode. That may just be a restart of the admitted process n,
+// so at first it is told to wait. It is refused for good once n has proved with ProvenBeats further heartbeats that it
+// still runs.
 func (n *process) refuse(hb *dnpb.Heartbeat) error {
 	if n.rival != hb.Process {
 		n.rival = hb.Process
@@ -104,7 +106,7 @@ func (n *process) refuse(hb *dnpb.Heartbeat) error {
 			hb.Node.Id, hb.Node.Address, n.address)
 	}
 	if hb.Node.Address != n.address {
-		n.clone = hb.Node.Address
+		n.clone = hb.Node.Address // this address stays banned for a while, even if n stops
 	}
 	return ozerr.New(ozerr.DuplicateNode, "datanode %s runs twice, at %s and at %s: the second is refused; "+
 		"if its data directory is a copy, start it with an empty one", hb.Node.Id, n.address, hb.Node.Address)

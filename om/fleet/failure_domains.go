@@ -70,16 +70,16 @@ func ShardExposure(shards []FailureDomain, parity int) int {
 	return sum
 }
 
-// added returns by how much a further shard raises the ShardExposure.
+// added returns by how much a further shard in the failure domain p raises the ShardExposure of the existing shards.
 func added(shards []FailureDomain, p FailureDomain, parity int) int {
-	machine := 0
-	rack := 0
+	onSameMachine := 0
+	inSameRack := 0
 	for _, q := range shards {
 		if q == p {
-			machine++
+			onSameMachine++
 		}
 		if q.Rack == p.Rack {
-			rack++
+			inSameRack++
 		}
 	}
 	// Each criterion has its own byte, and so outweighs all lesser ones: a scheme has fewer than 256 pairs of shards.
@@ -88,11 +88,12 @@ func added(shards []FailureDomain, p FailureDomain, parity int) int {
 		rackLossIsFatal    = 1 << 16
 		machineLossIsFatal = 1 << 24
 	)
-	sum := machine*sharesMachine + rack
-	if machine >= parity {
+	sum := onSameMachine*sharesMachine + inSameRack
+	// With the new shard, the machine or rack would have more shards than the parity can replace.
+	if onSameMachine >= parity {
 		sum += machineLossIsFatal
 	}
-	if rack >= parity {
+	if inSameRack >= parity {
 		sum += rackLossIsFatal
 	}
 	return sum
@@ -128,7 +129,8 @@ func countPerDomain(domains []FailureDomain) (machines, racks map[FailureDomain]
 	return machines, racks
 }
 
-// losable returns how many of the fullest domains have at most `parity` shards together.
+// losable returns how many failure domains may be lost in the worst case, in which those with the most shards fail
+// first. With 3, 2 and 1 shards in three domains and a parity of 4, that is one domain: two could take 5 shards.
 func losable(shards map[FailureDomain]int, parity int) (n int) {
 	counts := slices.Sorted(maps.Values(shards))
 	for _, count := range slices.Backward(counts) {

@@ -28,9 +28,8 @@ type Request struct {
 	Margin  uint64   // see diskspace.Settings.UploadMargin
 }
 
-// Pick chooses healthy nodes for a new container: at most Want, and at least Min. Errors: DiskFull if
-// enough nodes are healthy but too few of them have space, otherwise Unavailable. The message says what
-// is missing.
+// Pick chooses healthy nodes for a new container: at most r.Want, and at least r.Min. It fails with DiskFull if enough
+// nodes are healthy but too few of them have space, and otherwise with Unavailable.
 func (v *View) Pick(r Request) ([]*commonpb.Node, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -80,11 +79,14 @@ func Choose(candidates []Candidate, n int, existing []FailureDomain, intn func(i
 	})
 }
 
-// choose is Choose with another measure of the exposure that a further failure domain leads to.
+// choose picks up to n distinct candidates, one after the other. Of those with the lowest exposure, it draws two with
+// intn, and takes the emptier one. exposure rates the risk of the replicas so far together with one further failure
+// domain.
 func choose(candidates []Candidate, n int, existing []FailureDomain, intn func(int) int,
 	exposure func([]FailureDomain, FailureDomain) int) []Candidate {
 	left := slices.Clone(candidates)
-	// The estimate of the usable space calls this hundreds of times, so the slices do not grow.
+	// The slices get their full capacity at once, because the estimate of the usable space calls this hundreds of
+	// times. replicas has one more slot, for the domain that exposure appends. pool is a buffer for safest.
 	replicas := append(make([]FailureDomain, 0, len(existing)+max(n, 0)+1), existing...)
 	chosen := make([]Candidate, 0, max(n, 0))
 	pool := make([]Candidate, 0, len(left))
@@ -113,7 +115,8 @@ func betterOfTwo(pool []Candidate, intn func(int) int) Candidate {
 	return pool[i]
 }
 
-// safest returns the candidates that add the least exposure to existing replicas. It overwrites the array of best.
+// safest returns the candidates that add the least exposure to existing replicas. best is only a buffer for the result:
+// its content is overwritten.
 func safest(best, candidates []Candidate, replicas []FailureDomain,
 	exposure func([]FailureDomain, FailureDomain) int) []Candidate {
 	least := 0

@@ -43,7 +43,8 @@ func Widest(candidates []Candidate, wanted ompb.Scheme, least Tolerance) ompb.Sc
 	return ompb.Scheme{}
 }
 
-// Candidates returns the nodes that Usable counts, ordered by id.
+// Candidates returns the nodes that are healthy, in service and not excluded, and have space for uploads, ordered by
+// id. margin is the space that uploads must leave free.
 func (v *View) Candidates(exclude []string, margin uint64) (list []Candidate) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

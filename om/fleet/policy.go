@@ -76,7 +76,8 @@ func (p Policy) LeastAcks(layout ompb.Scheme, domains []FailureDomain) int {
 	return most + max(layout.Data, 1)
 }
 
-// Place returns the datanodes of a new container with a layout, or nil if there are too few. intn is as in Choose.
+// Place returns the datanodes of a new container with a layout, or nil if there are too few. intn(k) returns a random
+// number in [0, k).
 func (p Policy) Place(layout ompb.Scheme, d Datanodes, intn func(int) int) []Candidate {
 	var chosen []Candidate
 	if layout.Shards() > 0 {
@@ -84,6 +85,8 @@ func (p Policy) Place(layout ompb.Scheme, d Datanodes, intn func(int) int) []Can
 	} else {
 		chosen = Choose(d.Writable, p.Replicas, nil, intn)
 	}
+	// The datanodes must be enough for the layout itself (LeastNodes), and for a block to survive the loss of a
+	// machine, if that is required (LeastAcks).
 	least := max(p.LeastNodes(layout, d.Working), p.LeastAcks(layout, Domains(chosen)), 1)
 	if len(chosen) < least {
 		return nil

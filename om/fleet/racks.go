@@ -32,7 +32,7 @@ func ReadRacks(path string, log zerolog.Logger) (*Racks, error) {
 	return r, r.refresh()
 }
 
-// Locate sets the rack of a datanode that does not know it.
+// Locate sets the rack of a datanode that has none from the rack file, by its host name or else by its IP address.
 func (r *Racks) Locate(n *commonpb.Node) {
 	if r.path == "" || n.Rack != "" {
 		return
@@ -44,7 +44,7 @@ func (r *Racks) Locate(n *commonpb.Node) {
 		r.log.Warn().Err(err).Msg("the racks stay as they were")
 	}
 	r.failed = err
-	address, _, _ := net.SplitHostPort(n.Address) // a datanode with a wrong address is in no table
+	address, _, _ := net.SplitHostPort(n.Address) // "" after an error, which has no rack
 	if n.Rack = r.of[n.Host]; n.Rack == "" {
 		n.Rack = r.of[address]
 	}
@@ -59,22 +59,22 @@ func (r *Racks) refresh() error {
 	if err != nil || info.ModTime().Equal(r.read) {
 		return err
 	}
-	r.read = info.ModTime()
+	r.read = info.ModTime() // even after an error below, the file is read again only when it changes
 	text, err := os.ReadFile(r.path)
 	if err != nil {
 		return err
 	}
-	of := map[string]string{}
+	rackByHost := map[string]string{}
 	for i, line := range strings.Split(string(text), "\n") {
 		line, _, _ = strings.Cut(line, "#")
 		switch words := strings.Fields(line); {
 		case len(words) == 2 && strings.HasPrefix(words[1], "/"):
-			of[words[0]] = words[1]
+			rackByHost[words[0]] = words[1]
 		case len(words) > 0:
 			return fmt.Errorf("%s, line %d: %q is not a host name or IP address and a rack such as /rack1",
 				r.path, i+1, line)
 		}
 	}
-	r.of = of
+	r.of = rackByHost
 	return nil
 }

@@ -47,7 +47,8 @@ func (v *View) Shards(container uint64) []Shard {
 	return v.shards[container]
 }
 
-// Report is like Replica, for a replica or a shard.
+// Report returns a node's last report of a replica or shard, or nil. known says that the node has reported all its
+// containers, so that nil means that the node does not have it.
 func (v *View) Report(nodeID string, container uint64, id dnpb.Shard) (r *dnpb.ContainerReport, known bool) {
 	r, known = v.Replica(nodeID, container)
 	if id == 0 { // a whole replica
@@ -88,7 +89,7 @@ func (v *View) setShard(nodeID string, at heldShard, sh *Shard) {
 		n.shards[at] = struct{}{}
 		list = slices.Insert(list, i, *sh)
 	}
-	v.touch(at.container, last, next)
+	v.touch(at.container, last, next) // if the report differs, the next round of repairs assesses the container
 	n.shardBytes += spaceOf(next) - spaceOf(last)
 	v.shards[at.container] = list
 	if len(list) == 0 {

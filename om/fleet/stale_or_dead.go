@@ -39,13 +39,15 @@ func (v *View) Health(id string) Health {
 	return v.healthOf(id)
 }
 
+// healthOf judges a node by how long it has been silent. A node that has never sent a heartbeat is at best stale. The
+// caller holds mu.
 func (v *View) healthOf(id string) Health {
-	now := v.runningTime()
+	uptime := v.runningTime()
 	if n := v.nodes[id]; n != nil {
-		return v.health(now - n.heard)
+		return v.health(uptime - n.heard) // heard is the uptime at its last heartbeat
 	}
 	// The node has been silent for as long as this om has run.
-	if v.health(now) == Dead {
+	if v.health(uptime) == Dead {
 		return Dead
 	}
 	return Stale
@@ -66,13 +68,14 @@ func (v *View) UntilDead(id string) time.Duration {
 // But containers and leases hand the address on, so later it may be a stranger's.
 const addressKept = 10 * time.Minute
 
-// Dialable returns the node, or a copy without an address if the node has been dead for too long.
+// Dialable returns the node, or a copy without an address if the node has been dead for too long. By then, the address
+// may belong to another machine.
 func (v *View) Dialable(node *commonpb.Node) *commonpb.Node {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	silence := v.runningTime()
 	if n := v.nodes[node.Id]; n != nil {
-		silence -= n.heard
+		silence -= n.heard // the running time at its last heartbeat
 	}
 	if silence < v.cfg.DeadAfter+addressKept || node.Id == ompb.BackupNode {
 		return node
@@ -98,11 +101,12 @@ func (v *View) noteAwake() {
 	v.awake = v.now()
 }
 
-// runningTime returns for how long this view has been able to take heartbeats. Whichever goroutine runs first after a
-// pause notices that pause here. The caller holds mu.
+// runningTime returns for how long this view has been able to take heartbeats. Pauses of the whole process do not
+// count, so that they make no datanode look dead. Whichever goroutine runs first after a pause notices that pause here.
+// The caller holds mu.
 func (v *View) runningTime() time.Duration {
 	now := v.now()
-	if !v.awake.IsZero() {
+	if !v.awake.IsZero() { // zero if WatchPauses is not running
 		// WatchPauses wakes up every third of StaleAfter, so a gap of half of it means that the process stood still.
 		if gap := now.Sub(v.awake); gap > v.cfg.StaleAfter/2 {
 			v.paused += gap

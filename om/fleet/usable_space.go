@@ -19,21 +19,23 @@ type Filling struct {
 }
 
 // Fill simulates uploads of large objects until one would fail, and returns how much has fitted. Each working datanode
-// needs its Capacity, and its Remaining is what uploads may use there. cluster is as in Datanodes.
+// needs its Capacity, and its Remaining is what uploads may use there. cluster has the datanodes that are expected to
+// take blocks, now or after a short outage.
 func (p Policy) Fill(cluster, working []Candidate) (f Filling) {
 	var capacity uint64
 	for _, n := range working {
 		f.Left += n.Remaining
 		capacity += n.Capacity
 	}
-	// Like a container, a step takes a share of the smallest chosen disk. The average disk is full after this many
-	// steps. Among many disks the errors of the steps cancel out, so fewer are enough.
+	// The disks are filled in steps, as if container by container, and the average disk is full after "steps" of them.
+	// Among many disks the rounding errors cancel out, so fewer steps are enough: 192 for 8 disks, but 15 for 100.
 	const (
 		stepsOfAllDisks = 1536
 		fewestSteps     = 2
 		mostSteps       = 192
 	)
 	steps := min(max(stepsOfAllDisks/max(len(working), 1), fewestSteps), mostSteps)
+	// The part of a disk's capacity that one step writes.
 	share := float64(f.Left) / float64(max(capacity, 1)) / float64(steps)
 	random := rand.New(rand.NewPCG(1, 1)) // the same disks always give the same figure
 	d := Datanodes{Cluster: cluster, Working: len(working), Writable: slices.Clone(working)}
@@ -46,10 +48,11 @@ func (p Policy) Fill(cluster, working []Candidate) (f Filling) {
 			if !ok || chosen == nil {
 				return f
 			}
-			bytes := nextShard(chosen, share, len(chosen) < len(d.Writable))
+			hasChoice := len(chosen) < len(d.Writable)
+			bytes := nextShard(chosen, share, hasChoice)
 			for _, n := range chosen {
 				d.Writable[slices.Index(d.Writable, n)].Remaining -= bytes
-				hasFilledOne = hasFilledOne || n.Remaining == bytes
+				hasFilledOne = hasFilledOne || n.Remaining == bytes // n is a copy from before the subtraction
 			}
 			f.Objects += bytes * uint64(max(layout.Data, 1))
 			f.OnDisks += bytes * uint64(len(chosen))
@@ -58,12 +61,15 @@ func (p Policy) Fill(cluster, working []Candidate) (f Filling) {
 	}
 }
 
-// nextShard returns how many bytes Fill writes to each chosen datanode before it chooses again.
+// nextShard returns how many bytes Fill writes to each chosen datanode before it chooses again. That is at most what
+// the fullest of them has left. hasChoice says that there are more datanodes than the chosen ones.
 func nextShard(chosen []Candidate, share float64, hasChoice bool) uint64 {
 	bytes := chosen[0].Remaining
 	for _, n := range chosen {
 		bytes = min(bytes, n.Remaining)
-		if hasChoice { // otherwise the same datanodes would be chosen until one is full
+		// With a choice, only a share of a disk is written, so that the other datanodes get their turn. The +1 ensures
+		// progress.
+		if hasChoice {
 			bytes = min(bytes, uint64(share*float64(n.Capacity))+1)
 		}
 	}
@@ -95,7 +101,9 @@ type estimate struct {
 // estimatesKept is enough for the three figures of Usable, for each of the status, the history and two other callers.
 const estimatesKept = 12
 
-// Usable returns the usable space on some datanodes. margin is diskspace.Settings.UploadMargin.
+// Usable estimates how many bytes of objects fit on the nodes, by simulating uploads under the policy. cluster has the
+// datanodes that are expected to take blocks, now or after a short outage; they decide how safe new blocks must be.
+// margin is the space of a disk that new uploads must leave free.
 func (e *Estimator) Usable(p Policy, cluster []Candidate, nodes []Status, margin uint64) Usable {
 	// The datanodes are filled three times: as if they were empty, as they are now, and only within their margins.
 	var empty, now, margins []Candidate
@@ -104,14 +112,14 @@ func (e *Estimator) Usable(p Policy, cluster []Candidate, nodes []Status, margin
 			continue
 		}
 		sharers := uint64(1 + len(Neighbours(n, nodes))) // datanodes on one file system get equal parts of it
-		part := func(bytes int64) Candidate {
+		withSpace := func(bytes int64) Candidate {
 			remaining := uint64(max(bytes, 0)) / sharers
 			return Candidate{ID: n.ID, Domain: DomainOf(n.Node), Remaining: remaining, Capacity: n.Capacity / sharers}
 		}
 		available := n.Space(margin).Available(diskspace.Upload)
-		empty = append(empty, part(int64(n.Capacity)))
-		now = append(now, part(available))
-		margins = append(margins, part(int64(n.Remaining)-available))
+		empty = append(empty, withSpace(int64(n.Capacity)))
+		now = append(now, withSpace(available))
+		margins = append(margins, withSpace(int64(n.Remaining)-available))
 	}
 	free := e.fill(p, cluster, now)
 	return Usable{
@@ -133,6 +141,7 @@ func (e *Estimator) fill(p Policy, cluster, working []Candidate) Filling {
 	})
 	if i < 0 {
 		fresh := estimate{p, cluster, working, p.Fill(cluster, working)}
+		// The most recently used estimate comes first, so a full cache drops its last one.
 		e.recent = append(e.recent[:min(len(e.recent), estimatesKept-1)], fresh)
 		i = len(e.recent) - 1
 	}

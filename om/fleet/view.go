@@ -109,8 +109,9 @@ func NewView(cfg Config, now func() time.Time) *View {
 	}
 }
 
-// Heartbeat updates the view from one heartbeat. wantFull reports whether this om still needs a full
-// report of the node. A late heartbeat changes nothing. The caller must not change hb afterwards.
+// Heartbeat updates the view from one heartbeat. wantFull reports whether this om still needs a full report of the
+// node's containers. A heartbeat that a newer one has overtaken changes nothing. The caller must not change hb
+// afterwards.
 func (v *View) Heartbeat(hb *dnpb.Heartbeat) (wantFull bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -126,13 +127,13 @@ func (v *View) Heartbeat(hb *dnpb.Heartbeat) (wantFull bool) {
 		return !n.full
 	}
 	if n.last != nil && n.last.Process != hb.Process {
-		n.former = n.last.Process
-		n.full = false // changes from one process do not apply to another's report
+		n.former = n.last.Process // so that late heartbeats of the old process are recognized
+		n.full = false            // changes from one process do not apply to another's report
 		n.restarted = now
 	}
 	n.last = hb
 	n.seen = now
-	n.heard = v.runningTime()
+	n.heard = v.runningTime() // unlike seen, this clock stands still while om is paused
 	shards := shardsOf(hb)
 	if hb.FullReport {
 		n.full = true
@@ -151,7 +152,7 @@ func (v *View) Heartbeat(hb *dnpb.Heartbeat) (wantFull bool) {
 	return !n.full
 }
 
-// keepOnly removes all other replicas and shards of a node. The caller holds mu.
+// keepOnly forgets all replicas and shards of a node except the given ones. The caller holds mu.
 func (v *View) keepOnly(nodeID string, replicas []*dnpb.ContainerReport, shards []Shard) {
 	kept := make(map[heldShard]bool, len(replicas)+len(shards))
 	for _, r := range replicas {
@@ -416,7 +417,8 @@ func (v *View) AllUsable(nodeIDs []string, margin uint64) bool {
 	return !slices.ContainsFunc(nodeIDs, func(id string) bool { return !v.usable(id, margin) })
 }
 
-// Usable returns how many nodes are healthy and neither barred nor excluded, and have space for uploads.
+// Usable returns how many nodes are healthy, in service and not excluded, and have space for uploads. margin is the
+// space that uploads must leave free.
 func (v *View) Usable(exclude []string, margin uint64) int {
 	v.mu.Lock()
 	defer v.mu.Unlock()
