@@ -21,7 +21,8 @@ func (a *allocator) leastAcks(r allocRequest, nodes []*commonpb.Node) int {
 	return a.policy(r).LeastAcks(r.layout, domainsOf(nodes))
 }
 
-// withNeighbours adds to the excluded datanodes all that share a host with an excluded one that is unreachable.
+// withNeighbours extends the list of datanodes that a client has excluded. If the client could not reach one of them,
+// the whole host may be down, so all datanodes on that host are excluded too.
 func (a *allocator) withNeighbours(excluded, unreachable []string) []string {
 	for _, lost := range a.nodes.Find(unreachable) {
 		if !slices.Contains(excluded, lost.Id) {
@@ -54,11 +55,12 @@ func (a *allocator) explainOneMachine(r allocRequest) error {
 // an open container. Such a container has to close, because only closed containers are moved.
 func (a *allocator) concentration() func(*ompb.ContainerInfo) bool {
 	candidates := a.view.Candidates(nil, a.cfg.MinFree)
-	ofReplicas := fleet.ReplicaTolerance(fleet.Domains(candidates)).Machines
+	// bestPossible and survives are numbers of machines that may be lost.
+	bestPossible := fleet.ReplicaTolerance(fleet.Domains(candidates)).Machines
 	return func(c *ompb.ContainerInfo) bool {
 		parity := len(c.Nodes) - max(c.Stripes().Data, 1) // how many replicas or shards may be lost
 		survives := fleet.ToleranceOf(domainsOf(a.nodes.Find(c.Nodes)), parity).Machines
-		if survives >= min(ofReplicas, parity) {
+		if survives >= min(bestPossible, parity) {
 			return false // no placement could do better
 		}
 		// Compare with the container that the same kind of request would get now.

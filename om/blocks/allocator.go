@@ -178,7 +178,7 @@ func (a *allocator) tryLease(ctx context.Context, r allocRequest) (_ *ompb.Block
 	if r.layout, err = a.layout(r); err != nil {
 		return nil, err
 	}
-	target := a.target(r)
+	target := a.target(r) // before avoidSlow, because a request that excludes datanodes gets only one container
 	r = a.avoidSlow(r)
 	if r.layout.Shards() > 0 {
 		r.min = r.layout.Data + 1 // one shard more than a read needs, so that an acknowledged block survives a loss
@@ -189,7 +189,7 @@ func (a *allocator) tryLease(ctx context.Context, r allocRequest) (_ *ompb.Block
 			return nil, err
 		}
 	}
-	first, err := a.ids.Take(ctx, uint64(r.count))
+	firstID, err := a.ids.Take(ctx, uint64(r.count))
 	if err != nil {
 		return nil, err
 	}
@@ -202,7 +202,7 @@ func (a *allocator) tryLease(ctx context.Context, r allocRequest) (_ *ompb.Block
 		c.leased++
 		acks := max(r.min, a.leastAcks(r, c.nodes))
 		out.Leases = append(out.Leases, &ompb.BlockLease{
-			Id:          &commonpb.BlockID{Container: c.info.Id, Local: first + uint64(i)},
+			Id:          &commonpb.BlockID{Container: c.info.Id, Local: firstID + uint64(i)},
 			Replicas:    c.nodes,
 			MinReplicas: uint32(min(acks, len(c.nodes))),
 			Encoding:    c.info.Encoding,
@@ -211,9 +211,9 @@ func (a *allocator) tryLease(ctx context.Context, r allocRequest) (_ *ompb.Block
 	return out, nil
 }
 
-// target returns how many containers should be open for a request: about one per disk. Writers
-// that share a container share its fdatasync, and on one disk that gains more than several open
-// containers (see DESIGN.md).
+// target returns how many containers should be open for a request: so many that each disk has about one replica or
+// shard of them. Writers that share a container share its fdatasync, and on one disk that gains more than several open
+// containers would.
 func (a *allocator) target(r allocRequest) int {
 	if len(r.excludedNodes) > 0 || a.hasOpen(r.excludedContainers) {
 		return 1 // a client that retries after a failure needs only one
@@ -221,9 +221,10 @@ func (a *allocator) target(r allocRequest) int {
 	disks := a.view.UsableDisks(a.cfg.MinFree)
 	if shards := r.layout.Shards(); shards > 0 {
 		if r.layout.Data > 1 && r.count >= busyWriter {
-			shards = r.layout.Data // every disk gets a data shard, see rotateDataShards
+			// A writer that leases many blocks at once gets more containers, so that every disk has a data shard.
+			shards = r.layout.Data
 		}
-		return max(1, (disks+shards-1)/shards)
+		return max(1, (disks+shards-1)/shards) // rounded up
 	}
 	return max(1, disks/r.factor)
 }
@@ -281,6 +282,7 @@ func (a *allocator) grow(ctx context.Context, r allocRequest, target int) ([]*op
 	}
 	defer a.growing.Unlock()
 	usable := a.usable(r) // again, because the last holder of the lock may have created some
+	// The attempts are limited, because a new container may be unusable at once if a datanode has just changed.
 	for range target {
 		if len(usable) >= target {
 			return usable, nil
@@ -358,7 +360,8 @@ func (m *Manager) parse(req *ompb.AllocateBlocks) (allocRequest, error) {
 	}
 	r.small = req.Small
 	r.wanted = m.alloc.wantedScheme(r)
-	if r.wanted.Shards() > 0 && r.replication == ompb.ReplicationOne { // small blocks must be as safe as large ones
+	// Small blocks are not encoded. They must be as safe as the encoded ones, so one replica is not enough.
+	if r.wanted.Shards() > 0 && r.replication == ompb.ReplicationOne {
 		r.factor = 3
 		r.min = m.cfg.LeastReplicas(3)
 		r.replication = ompb.ReplicationThree
@@ -375,21 +378,21 @@ const wideWait = time.Second
 // it fails at once with TooFewDatanodes if the cluster is too small.
 func (m *Manager) awaitNodes(ctx context.Context, r allocRequest) error {
 	need := r.min
-	settled := time.Since(m.since) >= m.cfg.AllocateWait
-	if !settled {
+	hadTimeToReport := time.Since(m.since) >= m.cfg.AllocateWait
+	if !hadTimeToReport {
 		// Early in a term, datanodes may just not have reported yet. So wait for all replicas, or for a full stripe.
 		need = max(r.factor, min(r.wanted.Shards(), len(m.alloc.cluster())))
 	}
 	var timer *time.Timer
 	for {
-		changed := m.view.Changed()
+		changed := m.view.Changed() // before counting, so that no heartbeat in between is missed
 		if m.view.Usable(r.excludedNodes, m.cfg.MinFree) >= need {
 			return nil
 		}
 		if m.view.Usable(nil, fleet.EvenIfFull) >= need {
 			return nil // the nodes are full or excluded, and heartbeats do not help
 		}
-		if settled {
+		if hadTimeToReport {
 			if err := m.checkSize(r); err != nil {
 				return err
 			}
@@ -397,7 +400,8 @@ func (m *Manager) awaitNodes(ctx context.Context, r allocRequest) error {
 		if timer == nil {
 			wait := m.cfg.AllocateWait
 			if need > r.factor && m.view.Usable(nil, fleet.EvenIfFull) >= r.factor {
-				wait = min(wait, wideWait-time.Since(m.since)) // a narrow stripe is possible already
+				// A narrow stripe is possible already, so the wait for a full one ends wideWait after the term began.
+				wait = min(wait, wideWait-time.Since(m.since))
 			}
 			timer = time.NewTimer(wait)
 			defer timer.Stop()

@@ -74,9 +74,8 @@ func (c *closer) list() []*closingContainer {
 	return slices.Collect(maps.Values(c.closing))
 }
 
-// stillOpen returns the nodes whose replicas are not known to be closed. Dead nodes are left out
-// if not all members of the replica set are dead, or if another living node holds the container (a dead node may have
-// returned under another id). A dead node gets its order when it returns.
+// stillOpen returns the nodes for which the closing of a container has to wait, because their replicas are not known to
+// be closed. It normally leaves out dead nodes, which get their order when they return.
 func (c *closer) stillOpen(cc *closingContainer) []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -91,6 +90,8 @@ func (c *closer) stillOpen(cc *closingContainer) []string {
 			open = append(open, id)
 		}
 	}
+	// If all members are dead, the container waits for them, unless another living node holds it: a dead node may have
+	// returned under another id.
 	if len(dead) == len(cc.info.Nodes) && !c.anyHolder(cc.info.Id) {
 		return dead
 	}

@@ -44,7 +44,8 @@ func isQueued(tx *table.Txn, row *ompb.DeletedBlock) bool {
 	return table.Deleted.Get(tx, table.PositionKey(row.Index, row.Ordinal)) != nil
 }
 
-// Contradictions describes the blocks that the collector has kept although they are still queued for deletion.
+// Contradictions describes the blocks that are queued for deletion, but which the collector has kept because they are
+// in use: their reference count is above zero, or a reference row exists. It forgets those for which that has ended.
 func (m *Manager) Contradictions(tx *table.Txn) (lines []string) {
 	c := &m.gc.contradictions
 	c.mu.Lock()

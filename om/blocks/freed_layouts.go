@@ -63,11 +63,13 @@ func (g *collector) forgetLayouts(ctx context.Context, now time.Time, view func(
 	}
 }
 
-// dueLayouts returns as many layouts to forget as fit into one entry of the log, from a row on.
+// dueLayouts returns the freed layouts whose grace period is over and that no reader needs, as many as fit into one
+// entry of the log. A freed layout is the list of blocks of a removed version. The scan begins at the row key from.
 func (g *collector) dueLayouts(tx *table.Txn, now time.Time, from []byte) (due []*ompb.Layout) {
 	kept := g.readers.keptLayouts()
 	var rows uint64
 	for name, freed := range table.FreedLayouts.Scan(tx, nil, from) {
+		// The age is a lower bound: lag is how far the clock may be ahead.
 		age := now.Add(-g.lag).Sub(time.Unix(0, freed.FreedNs))
 		expired := age >= g.grace() || age < -maxKept // a wrong clock may have dated the row far in the future
 		_, isBeingRead := kept[string(name)]

@@ -74,8 +74,8 @@ func newCollector(cfg *Config, v *fleet.View, nodes *fleet.Registry, o *fleet.Or
 	}
 }
 
-// step removes the rows of blocks that are deleted everywhere, and orders further deletions. After the
-// time now, this om must have confirmed that it leads.
+// step removes the rows of blocks that are deleted everywhere, and orders further deletions. The caller must first read
+// the time now, and then confirm that this om still leads.
 func (g *collector) step(ctx context.Context, now time.Time, view func(func(*table.Txn) error) error) error {
 	if err := g.forget(ctx); err != nil {
 		return err
@@ -84,6 +84,7 @@ func (g *collector) step(ctx context.Context, now time.Time, view func(func(*tab
 	freeSlots := g.cfg.DeleteBacklog - g.backlog
 	g.mu.Unlock()
 	// A new leader does not know which blocks are being read, so it waits one grace period for the readers to tell it.
+	// While space is short (g.short), a shorter period applies.
 	isShortGraceOver := g.short && now.Sub(g.readers.since) >= ShortGrace
 	if !g.readers.known(now) && !isShortGraceOver {
 		return nil
@@ -99,7 +100,8 @@ func (g *collector) step(ctx context.Context, now time.Time, view func(func(*tab
 	}
 	err := view(func(tx *table.Txn) error {
 		pending := g.collect(tx, now, min(freeSlots, g.cfg.DeleteLimit))
-		if tx.Err() == nil { // a reference that could not be read looks like none
+		// After a read error, a block in use could look unused, so nothing is deleted.
+		if tx.Err() == nil {
 			g.take(pending)
 		}
 		return tx.Err()
@@ -110,13 +112,13 @@ func (g *collector) step(ctx context.Context, now time.Time, view func(func(*tab
 	return g.order(ctx)
 }
 
-// collect returns blocks whose grace period is over. Rows are in the order of deletion, so it
-// stops at the first one that is too young. Blocks that are being read, or are in use although they have
-// a row, are kept for the next step.
+// collect returns the freed blocks whose grace period is over, each with the nodes that must delete it. It continues in
+// the queue of deleted blocks where the last call has stopped, up to limit blocks or the first row that is too young.
+// Blocks that are being read, or are in use although they are queued, go to g.kept for the next call.
 func (g *collector) collect(tx *table.Txn, now time.Time, limit int) []*pendingDelete {
 	nodes := map[uint64][]*commonpb.Node{} // by container
 	var out []*pendingDelete
-	inLayouts := g.readers.blocksOfFreedLayouts(tx)
+	inLayouts := g.readers.blocksOfFreedLayouts(tx) // the blocks of removed versions that are still being read
 	add := func(row *ompb.DeletedBlock) {
 		isBeingRead := inLayouts[idOf(row.Id)] || g.readers.has(row, now, g.lag)
 		if isBeingRead || g.contradictions.keeps(tx, row) {
@@ -137,11 +139,11 @@ func (g *collector) collect(tx *table.Txn, now time.Time, limit int) []*pendingD
 	kept := g.kept
 	g.kept = nil
 	for _, row := range kept {
-		if isQueued(tx, row) {
+		if isQueued(tx, row) { // a check may have removed the row meanwhile
 			add(row)
 		}
 	}
-	var passed uint64
+	var bytesPassed uint64
 	for _, row := range table.Deleted.Scan(tx, nil, table.PositionKey(g.index, g.ordinal)) {
 		g.behind = len(out) >= limit
 		if g.behind || !g.expired(row, tx.Index(), now) {
@@ -149,10 +151,11 @@ func (g *collector) collect(tx *table.Txn, now time.Time, limit int) []*pendingD
 		}
 		g.index = row.Index
 		g.ordinal = row.Ordinal + 1
-		passed += row.Length
+		bytesPassed += row.Length
 		add(row)
 	}
-	g.flow.order(table.PositionKey(g.index, g.ordinal), passed, out)
+	// This gives no order. It only updates the figures of the space that is about to be free.
+	g.flow.order(table.PositionKey(g.index, g.ordinal), bytesPassed, out)
 	return out
 }
 
@@ -169,14 +172,16 @@ func (g *collector) expired(row *ompb.DeletedBlock, applied uint64, now time.Tim
 	if row.DeletedNs <= dated {
 		return row.DeletedNs <= dated-int64(g.grace())
 	}
-	// One record serves for all rows from the future that exist now, up to the applied index of the log.
+	// g.met says that all rows up to a log index existed at a certain time. It is set to the applied index, so that all
+	// rows that exist now share one grace period, instead of waiting one after the other.
 	if row.Index > g.met.index {
 		g.met = misdated{index: applied, at: now}
 	}
 	return now.Sub(g.met.at) >= g.grace()
 }
 
-// take adds blocks to the lists of the nodes that hold them.
+// take begins the deletion of freed blocks. Each block is queued for an order to every node that has to delete it
+// (block.waiting). A block without such a node counts as deleted at once.
 func (g *collector) take(pending []*pendingDelete) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -199,6 +204,8 @@ func (g *collector) replicasChanged(container uint64, added, removed []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if len(added) > 0 {
+		// A new member may have copied blocks whose deletion the old members have confirmed, so those are pending
+		// again.
 		g.reopen(container)
 	}
 	for block := range g.waiting[container] {
@@ -262,7 +269,7 @@ func (g *collector) skipDeadNodes() {
 	for _, n := range g.nodes.All() {
 		if id := n.Node.Id; g.view.Health(id) == fleet.Dead {
 			dead[id] = true
-			delete(g.unordered, id)
+			delete(g.unordered, id) // the deletions that were still to be ordered
 			g.orders.WithdrawDeletions(id)
 		}
 	}
@@ -273,18 +280,19 @@ func (g *collector) skipDeadNodes() {
 		for block := range pending {
 			for node := range block.waiting {
 				if dead[node] {
-					g.deleted(block, node)
+					g.deleted(block, node) // as if the node had confirmed the deletion
 				}
 			}
 		}
 	}
 }
 
-// order queues the orders to datanodes. After an error, the next step continues.
+// order turns the deletions that have not been ordered yet (g.unordered) into orders for their datanodes. After an
+// error, the rest stays in g.unordered for the next call.
 func (g *collector) order(ctx context.Context) error {
 	for node := range g.unordered {
-		// An order fails as a whole, so blocks in unhealthy replicas get their own. The queue is put into the order of
-		// sending, so that each sent chunk can be cut off its front.
+		// An order fails as a whole, so blocks in unhealthy replicas get separate orders. The node's list is rearranged
+		// to match the loop below, so that each chunk that was sent can be cut off its front.
 		healthy, unhealthy := g.splitByHealth(node, g.unordered[node])
 		g.unordered[node] = slices.Concat(healthy, unhealthy)
 		for _, group := range [][]*pendingDelete{healthy, unhealthy} {

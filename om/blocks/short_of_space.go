@@ -75,7 +75,7 @@ func (m *Manager) wouldNarrowStripes() bool {
 }
 
 // awaitSpace repeats try while it fails with DiskFull and space may be about to become free. expected returns how many
-// bytes are on their way.
+// bytes are about to be freed.
 func (m *Manager) awaitSpace(ctx context.Context, expected func() uint64,
 	try func() (*ompb.BlockLeases, error)) (*ompb.BlockLeases, error) {
 	for {
@@ -86,9 +86,10 @@ func (m *Manager) awaitSpace(ctx context.Context, expected func() uint64,
 		if !errors.Is(err, ozerr.DiskFull) {
 			return leases, err
 		}
-		// om needs some seconds to notice full disks and to evict history. Until then, expected says nothing.
+		// om needs some seconds to notice full disks and to evict history. Until then, expected is too low, so the
+		// writer waits in any case. fullSince is the time of the first failure of any writer.
 		m.fullSince.CompareAndSwap(nil, new(time.Now()))
-		since := m.fullSince.Load()
+		since := m.fullSince.Load() // nil if another writer has just found space
 		isNoticed := since != nil && time.Since(*since) >= spaceNoticed
 		if isNoticed && !m.IsFreeing(expected()) {
 			return nil, err

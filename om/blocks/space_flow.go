@@ -39,7 +39,8 @@ type sample struct {
 	consumed int64 // grows by each byte that is written
 }
 
-// count adds up to limit new rows of freed blocks.
+// count adds the sizes of newly freed blocks to f.queued. It reads at most limit rows, and continues at f.next, where
+// the last call has stopped.
 func (f *flow) count(tx *table.Txn, limit int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -53,14 +54,16 @@ func (f *flow) count(tx *table.Txn, limit int) {
 	}
 }
 
-// order moves bytes from the queue to the running deletions, after a step of the collector. The step has read the queue
-// up to the row key next. passed is the size of all blocks that it has read, and deleted lists those that no reader
-// keeps.
+// order moves bytes from the queue of freed blocks to the running deletions, after a step of the collector. The step
+// has read the queue up to the row key next. passed is the size of all blocks that it has read, and deleted lists those
+// that it is going to delete.
 func (f *flow) order(next []byte, passed uint64, deleted []*pendingDelete) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.queued -= min(f.queued, passed)
-	if string(next) >= f.next { // also forgets counted rows that a mending has removed
+	// f.queued covers the rows up to f.next. If the collector has got that far, nothing counted is left. The
+	// subtraction alone could leave a rest, if a check has removed rows after they were counted.
+	if string(next) >= f.next {
 		f.next = string(next)
 		f.queued = 0
 	}
@@ -97,6 +100,7 @@ func (f *flow) deletions() (bytes, unconfirmed uint64) {
 
 // Coming returns the bytes of freed blocks that the datanodes still have to delete, apart from those that readers keep.
 func (m *Manager) Coming() uint64 {
+	// First add the newly freed blocks to flow.queued.
 	_ = m.node.View(func(tx *table.Txn) error { // after an error, the next call counts the rest
 		m.gc.flow.count(tx, m.cfg.DeleteLimit)
 		return nil
@@ -105,7 +109,7 @@ func (m *Manager) Coming() uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	_, unconfirmed := f.deletions()
-	return f.queued + unconfirmed
+	return f.queued + unconfirmed // not ordered yet, and ordered but not reported done
 }
 
 // justDeleted returns the bytes of the deletions within returnTime. Small blocks still need a compaction then.
@@ -116,8 +120,9 @@ func (f *flow) justDeleted() uint64 {
 	return bytes
 }
 
-// Written records the usable space, and returns how much of it has been taken during the time that freed space needs
-// to return. The disks are measured and not the commits, because a long upload takes space early, and a copy none.
+// Written records the usable space now, and returns how many bytes were written within the last returnTime, which is
+// how long it takes until freed space can be used. It measures the disks and not the commits, because a long upload
+// takes space before its commit, and a copied object takes none.
 func (m *Manager) Written(now diskspace.Usable) uint64 {
 	f := &m.gc.flow
 	f.mu.Lock()
@@ -125,14 +130,14 @@ func (m *Manager) Written(now diskspace.Usable) uint64 {
 	_, unconfirmed := f.deletions()
 	// A deletion raises the deleted bytes and the free space alike, so their difference grows only through writes.
 	deleted := f.ordered - unconfirmed
-	last := sample{at: time.Now(), capacity: now.Capacity, consumed: int64(deleted) - int64(now.Free)}
+	newest := sample{at: time.Now(), capacity: now.Capacity, consumed: int64(deleted) - int64(now.Free)}
 	f.samples = slices.DeleteFunc(f.samples, func(s sample) bool {
 		return time.Since(s.at) > returnTime || s.capacity != now.Capacity // the loss of a disk is no upload
 	})
-	f.samples = append(f.samples, last)
-	least := last.consumed
+	f.samples = append(f.samples, newest)
+	least := newest.consumed
 	for _, s := range f.samples {
 		least = min(least, s.consumed)
 	}
-	return uint64(last.consumed - least)
+	return uint64(newest.consumed - least)
 }

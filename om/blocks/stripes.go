@@ -52,14 +52,15 @@ func (a *allocator) layout(r allocRequest) (ompb.Scheme, error) {
 	writable := a.view.Candidates(r.excludedNodes, a.cfg.MinFree)
 	layout, ok := policy.Layout(fleet.Datanodes{Cluster: a.cluster(), Working: a.working(r), Writable: writable})
 	if !ok {
+		// The narrowest stripe has one data shard and all parity shards.
 		return layout, ozerr.New(ozerr.DiskFull, "%v needs %d datanodes with free space, and there are %d", r.wanted,
 			policy.Scheme.Parity+1, len(writable))
 	}
 	return layout, nil
 }
 
-// pickShards chooses the datanodes of a new encoded container: those with the most space, besides what the
-// open containers may still write.
+// pickShards chooses the datanodes of a new encoded container: those with the most free space, after subtracting what
+// the open encoded containers may still write to them.
 func (a *allocator) pickShards(r allocRequest) ([]*commonpb.Node, error) {
 	candidates := a.view.Candidates(r.excludedNodes, a.cfg.MinFree)
 	a.mu.Lock()

@@ -44,21 +44,23 @@ func (k *TokenKeys) Valid() ([]*dnpb.TokenKey, error) {
 	return keys, err
 }
 
-// renew returns the usable token keys, oldest first. If the newest one is too old, it adds another.
+// renew returns the usable token keys, oldest first. If the newest one is too old, it adds another. Both lists have the
+// same keys: sealed as in the metadata, and decrypted.
 func (k *TokenKeys) renew(ctx context.Context, now time.Time) ([]*ompb.SealedTokenKey, []*dnpb.TokenKey, error) {
 	rows, err := raftnode.Read(k.node, state.TokenKeys)
 	if err != nil {
 		return nil, nil, err
 	}
-	last := uint64(0)
+	// The id of a new key must be above all earlier ids, including those of keys that are no longer usable.
+	lastID := uint64(0)
 	if n := len(rows); n > 0 {
-		last = rows[n-1].Id
+		lastID = rows[n-1].Id
 	}
 	rows, keys := k.usable(rows)
 	if len(rows) > 0 && now.Sub(time.Unix(0, rows[len(rows)-1].CreatedNs)) < k.cfg.TokenKeyRotation {
 		return rows, keys, nil
 	}
-	row, key := k.make(last, now)
+	row, key := k.make(lastID, now)
 	rows = append(rows, row)
 	keys = append(keys, key)
 	op := &ompb.SetTokenKeys{Keys: rows}
@@ -71,9 +73,9 @@ func (k *TokenKeys) renew(ctx context.Context, now time.Time) ([]*ompb.SealedTok
 
 // usable decrypts the token keys. It leaves out those that have expired, those dated in the future by a
 // wrong clock, and those that this om cannot decrypt. Tokens are short-lived, so new ones can
-// replace them.
+// replace them. It returns the remaining rows, and their decrypted keys.
 func (k *TokenKeys) usable(rows []*ompb.SealedTokenKey) (usable []*ompb.SealedTokenKey, keys []*dnpb.TokenKey) {
-	now := k.clock()
+	now := k.clock() // the true time is between Earliest and Latest, so only keys that are certainly invalid go
 	expired := now.Earliest.UnixNano()
 	future := now.Latest.Add(k.maxOffset).UnixNano()
 	for _, r := range rows {

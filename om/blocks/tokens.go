@@ -38,12 +38,13 @@ func (k *TokenKeys) Tokens() *Tokens { return &Tokens{keys: k} }
 
 // Renew makes a new token key if the newest one is too old, and chooses the one for new tokens.
 func (t *Tokens) Renew(ctx context.Context) error {
-	if t.keys == nil {
+	if t.keys == nil { // open mode has no tokens
 		return nil
 	}
 	now := t.keys.clock().Date
 	rotation := t.keys.cfg.TokenKeyRotation
 	if old := t.signer.Load(); old != nil {
+		// A signer is chosen for one rotation at most, so only a clock that went back leaves it more time than that.
 		clockWentBack := old.until.Sub(now) > rotation
 		if now.Before(old.until) && !clockWentBack {
 			return nil
@@ -57,8 +58,9 @@ func (t *Tokens) Renew(ctx context.Context) error {
 	created := time.Unix(0, rows[newest].CreatedNs)
 	use := newest
 	until := created.Add(rotation)
-	// The older key signs until the datanodes have the new one. But after a long stop, it may not outlive a token.
-	// Datanodes go by the date, even if om has not confirmed it.
+	// The older key goes on signing for tokenKeySettle, until the datanodes have the new one. That requires that the
+	// older key is valid as long as a token signed now, which may not be so after a long stop. Datanodes judge that by
+	// the date, so now is the date, even if om has not confirmed it.
 	olderKeyLasts := newest > 0 && rows[newest-1].ExpiresNs > now.Add(t.keys.cfg.Expiry-blocktoken.Skew).UnixNano()
 	if settled := created.Add(tokenKeySettle); olderKeyLasts && now.Before(settled) {
 		use = newest - 1
@@ -94,8 +96,8 @@ func (t *Tokens) SignBlocks(blocks []*commonpb.Block, user string) {
 	}
 }
 
-// SignOrders adds a token to orders that make a datanode read from another one. Orders may be
-// sent again, so it replaces them by copies.
+// SignOrders adds a token to the orders that make a datanode read from another one. The queue keeps the orders to send
+// them again, so each signed order is a clone that replaces the original in the slice.
 func (t *Tokens) SignOrders(orders []*dnpb.Order) {
 	if t.keys == nil {
 		return

@@ -41,8 +41,8 @@ func (g *collector) splitByHealth(node string, all []*pendingDelete) (healthy, u
 	return healthy, unhealthy
 }
 
-// skipUnhealthyLogs stops waiting for unhealthy logs, as skipDeadNodes does for datanodes. The repair of such a log
-// quarantines the blocks. The other deletions of its datanode are queued again, since they may share a failing order.
+// skipUnhealthyLogs stops waiting for deletions in unhealthy replicas and shards, which may never be confirmed. The
+// repair of such a log quarantines the blocks instead.
 func (g *collector) skipUnhealthyLogs() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -52,11 +52,13 @@ func (g *collector) skipUnhealthyLogs() {
 			for block := range pending {
 				if block.waiting[node] {
 					skipped[node] = true
-					g.deleted(block, node)
+					g.deleted(block, node) // as if the node had confirmed the deletion
 				}
 			}
 		}
 	}
+	// The node's other deletions may share an order with the skipped ones, and fail with them. So they are ordered
+	// anew.
 	for node := range skipped {
 		g.orders.WithdrawDeletions(node)
 		g.unordered[node] = g.waitingFor(node)

@@ -17,6 +17,7 @@ func (m *Manager) Usable(nodes []fleet.Status, redundancy *ompb.ReplicationConfi
 	if usable.Capacity > 0 {
 		return usable
 	}
+	// Nothing would fit even on empty disks, so there are too few datanodes or machines.
 	policy.MinReplicas = 1
 	policy.AcrossMachines = false
 	return m.estimator.Usable(policy, m.alloc.cluster(), nodes, m.cfg.MinFree)
@@ -26,6 +27,7 @@ func (m *Manager) Usable(nodes []fleet.Status, redundancy *ompb.ReplicationConfi
 func (m *Manager) policyOf(redundancy *ompb.ReplicationConfig) fleet.Policy {
 	replication := cmp.Or(redundancy.GetReplication(), fleet.ReplicationName(m.cfg.Replication))
 	scheme := m.alloc.wantedScheme(allocRequest{replication: replication, scheme: redundancy.GetScheme()})
+	// With a scheme, blocks that cannot be encoded get three replicas, even if the replication is ONE.
 	factor := 3
 	if replication == ompb.ReplicationOne && scheme.Shards() == 0 {
 		factor = 1

@@ -12,26 +12,27 @@ import (
 // due returns the open containers that should close: those that are full, old or largely dead, those with
 // fewer replicas, less parity or fewer machines than is possible now, and those on a node that gets no new blocks.
 func (a *allocator) due(now time.Time) []uint64 {
-	healthy := a.view.Usable(nil, a.cfg.MinFree)
+	usableNodes := a.view.Usable(nil, a.cfg.MinFree)
 	isConcentrated := a.concentration()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var out []uint64
-	parity := map[[2]string]int{} // that new containers get, by replication and scheme
+	wantedParity := map[[2]string]int{} // that new containers get, by replication and scheme
 	lacksParity := func(c *ompb.ContainerInfo) bool {
 		choice := [2]string{c.Replication, c.Scheme}
-		if _, known := parity[choice]; !known {
-			parity[choice] = a.wantedScheme(allocRequest{replication: c.Replication, scheme: c.Scheme}).Parity
+		if _, known := wantedParity[choice]; !known {
+			wantedParity[choice] = a.wantedScheme(allocRequest{replication: c.Replication, scheme: c.Scheme}).Parity
 		}
 		has := max(c.Stripes().Parity, 2) // three replicas are as safe as two parity shards
-		return parity[choice] > has && parity[choice] < healthy
+		// More parity is possible only with a datanode for each parity shard, and one more for the data.
+		return wantedParity[choice] > has && wantedParity[choice] < usableNodes
 	}
 	for id, c := range a.open {
 		factor, err := fleet.ReplicationFactor(c.info.Replication, a.cfg.Replication)
 		if err != nil {
 			continue
 		}
-		lacksReplicas := len(c.info.Nodes) < min(factor, healthy)
+		lacksReplicas := len(c.info.Nodes) < min(factor, usableNodes)
 		switch {
 		case a.isFull(c), a.isOld(c, now), a.needsCompaction(c):
 			out = append(out, id)
@@ -44,11 +45,14 @@ func (a *allocator) due(now time.Time) []uint64 {
 	return out
 }
 
-// larger returns the open containers that contain data, and at least this many bytes or only one replica.
+// larger returns the open containers with at least this many bytes, and those with only one replica whatever their
+// size. Empty containers are left out.
 func (a *allocator) larger(bytes uint64) (ids []uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for id, c := range a.open {
+		// There are two figures, and either may be behind: the datanodes' reports, and the commits of this term
+		// (c.used).
 		used, blocks := a.view.Usage(id, c.info.Nodes)
 		hasData := blocks > 0 || c.used > 0
 		isLargeOrSingle := max(used, c.used) >= bytes || c.info.Replication == ompb.ReplicationOne
@@ -95,8 +99,9 @@ const (
 	trappedDead = 64 << 20
 )
 
-// needsCompaction reports whether a container should close because of its dead bytes. Datanodes compact only closed
-// containers. While there is much space, the threshold is high, because each closing may leave a small file for good.
+// needsCompaction reports whether a container should close because of its dead bytes, which deleted blocks have left in
+// its log. Datanodes compact only closed containers. While there is much space, the threshold is high, because each
+// closing may leave a small file for good.
 func (a *allocator) needsCompaction(c *openContainer) bool {
 	for i, id := range c.info.Nodes {
 		r, _ := a.view.Report(id, c.info.Id, c.info.Stripes().Shard(i))
@@ -104,7 +109,9 @@ func (a *allocator) needsCompaction(c *openContainer) bool {
 		dead := r.GetDeadBytes()
 		switch {
 		case r.GetUsedBytes() >= diskspace.CompactableLog() && dead+r.Blocks*deadPerBlock >= trappedDead:
-			return true // a full disk could not compact so large a log, so its dead bytes must stay few
+			// A full disk could not compact so large a log, so its dead bytes must stay few. The sum is what would be
+			// dead after the deletion of all its blocks.
+			return true
 		case dead < leastDead:
 			continue
 		case dead >= node.Remaining/4:
@@ -112,7 +119,8 @@ func (a *allocator) needsCompaction(c *openContainer) bool {
 		case dead >= emptiedDead && r.Blocks == 0:
 			return true // nothing has to be copied, and no file is left
 		case dead >= min(largestLog(node), a.cfg.ContainerSize)/8 && dead >= r.DiskBytes/3:
-			return true // the gain is large, both beside a full container and beside what must be copied
+			// The compaction is worth its cost: it frees an eighth of a full log, and a third of this one.
+			return true
 		}
 	}
 	return false
