@@ -56,6 +56,7 @@ func (p *pass) deletedBlock(row, value []byte) error {
 		return err
 	}
 	id := blockID{d.Id.GetContainer(), d.Id.GetLocal()}
+	// The ledger returns an account only in its second pass, which explains mismatches.
 	if a := p.ledger.state(deletedTable, id.bytes(), nil, 1); a != nil {
 		a.sources = append(a.sources, slices.Clone(row)) // to be removed if the block turns out to be in use
 	}
@@ -115,10 +116,10 @@ func gatherBlockFacts(id blockID, accounts []*account) blockFacts {
 	f := blockFacts{mend: &ompb.BlockMend{Id: id.message()}}
 	for _, a := range accounts {
 		switch a.table {
-		case referenceTable:
+		case referenceTable: // one account for each reference to the block; detail is that reference
 			f.holders += a.expected
 			f.references += a.stated
-			if a.expected == 0 {
+			if a.expected == 0 { // the reference row exists, but no object needs it
 				f.lostHolders = append(f.lostHolders, []byte(a.detail))
 				continue
 			}
@@ -127,11 +128,12 @@ func gatherBlockFacts(id blockID, accounts []*account) blockFacts {
 			if a.stated == 0 || len(f.mend.References) == 0 {
 				f.mend.References = append(f.mend.References, []byte(a.detail))
 			}
-		case blockTable:
-			f.count += a.stated
+		case blockTable: // one account for each length and checksum that the block is said to have
+			f.count += a.stated // the reference count in the block's row
+			// Either only the block's row has this length and checksum, or they count as one content that objects have.
 			f.otherContent = f.otherContent || a.expected == 0
 			f.contents += int(min(a.expected, 1))
-		case deletedTable:
+		case deletedTable: // sources are the rows that queue the block for deletion
 			f.mend.Queued = a.sources
 		}
 	}
@@ -145,6 +147,8 @@ func (p *pass) explainBlock(id blockID, accounts []*account) {
 	f := gatherBlockFacts(id, accounts)
 	text := fmt.Sprintf("block %v: used by %d, reference rows %d, count %d, queued for deletion %d times",
 		id, f.holders, f.references, f.count, len(f.mend.Queued))
+	// The length and checksum are disputed if the objects disagree with each other (contents > 1) or with the block's
+	// row.
 	rowDiffersFromObjects := f.holders > 0 && f.otherContent
 	disputed := f.contents > 1 || rowDiffersFromObjects
 	if disputed {

@@ -88,11 +88,12 @@ func (p *pass) bucket(row, value []byte) error {
 		p.expectRow(rowKey(s3NameTable, []byte(b.S3Name())), b.S3Target(), name, row)
 	}
 	volume := rowKey(volumeTable, []byte(b.Volume))
-	p.tally(volume, amount{objects: 1})
+	p.tally(volume, amount{objects: 1}) // counts the buckets of the volume
 	if p.rows.StoredRow(volume) == nil {
 		p.name(p.add(ompb.Finding_ERROR, KindMissingRow, "the volume of a bucket does not exist"), name())
 	}
-	// A fork needs a pin in the history of its source. But a source without keys may be gone, with its history.
+	// If the bucket is a fork, the history of its source bucket must pin the log index at which it was forked. That is
+	// checked only if the history exists: a source without keys may be gone, with its history.
 	if source := rowKey(historyTable, numberBytes(b.Fork.GetSourceId())); p.rows.StoredRow(source) != nil {
 		p.expectRow(source, numberBytes(b.Fork.GetSourceIndex()), name, nil)
 	}
@@ -107,7 +108,8 @@ func (p *pass) expectDocuments(b *ompb.BucketInfo) {
 	}
 }
 
-// history reads the row of a bucket's history: its counters, and the pins that snapshots and forks expect there.
+// history reads the row of a bucket's history: its counters, and the pins that snapshots and forks expect there. A pin
+// is a log index whose versions must be kept.
 func (p *pass) history(row, value []byte) error {
 	var h ompb.BucketHistory
 	if err := proto.Unmarshal(value, &h); err != nil || len(row) != idSize {
@@ -115,9 +117,9 @@ func (p *pass) history(row, value []byte) error {
 	}
 	key := rowKey(historyTable, row)
 	name := p.names.bucket(number(row))
-	p.recorded[string(key)] = amount{int64(h.Objects), int64(h.Bytes)}
+	p.recorded[string(key)] = amount{objects: int64(h.Objects), bytes: int64(h.Bytes)}
 	if b := p.buckets[number(row)]; b != nil {
-		b.snapshots += h.Snapshots
+		b.snapshots += h.Snapshots // each row of a snapshot subtracts one, so a right number ends at zero
 	} else {
 		p.name(p.add(ompb.Finding_ERROR, KindMissingRow, "the bucket of a history does not exist"), name)
 	}
@@ -126,45 +128,51 @@ func (p *pass) history(row, value []byte) error {
 			a.holder = name
 		}
 	}
-	if h.Deleted != nil {
+	if h.Deleted != nil { // a deleted bucket is kept here, and still owns its documents, such as its policy
 		p.expectDocuments(h.Deleted)
 	}
 	return nil
 }
 
-// snapshot reads the row of a snapshot, and expects a pin of its index in the history of its bucket.
+// snapshot checks the row of a snapshot. The history of its bucket must have a pin at the snapshot's log index, which
+// keeps the versions of that time.
 func (p *pass) snapshot(row, value []byte) error {
 	var s ompb.SnapshotInfo
 	if err := proto.Unmarshal(value, &s); err != nil || len(row) < idSize {
 		return cmp.Or(err, errMalformed)
 	}
 	if b := p.buckets[number(row)]; b != nil {
-		b.snapshots-- // the history adds its count, so the sum must end at zero
+		// The row of the history adds its recorded number of snapshots, so a right number ends at zero.
+		b.snapshots--
 	}
 	name := func() string { return fmt.Sprintf("%s (snapshot %s)", p.names.bucket(number(row)), s.Name) }
 	p.expectRow(rowKey(historyTable, row[:idSize]), numberBytes(s.Index), name, nil)
 	return nil
 }
 
-// settingChange reads a row of the history of settings. Such a row expires by its age, so it can outlast its bucket.
+// settingChange checks a row of the history of settings: it must have the setting's earlier value, and its key must
+// have the log position of the change. The bucket need not exist, because such a row expires by its age.
 func (p *pass) settingChange(row, value []byte) error {
 	var change ompb.SettingChange
-	id, name, position, err := splitName(row, positionSize)
+	bucketID, name, position, err := splitName(row, positionSize)
 	if err = cmp.Or(err, proto.Unmarshal(value, &change)); err != nil {
 		return err
 	}
-	isOfIAM := id == 0 && change.Iam != nil
+	isOfIAM := bucketID == 0 && change.Iam != nil // users and policies belong to no bucket
 	hasEarlierValue := change.Before.GetValue() != nil || isOfIAM
-	isObsolete := strings.HasPrefix(string(name), "revoked ") // of 1.0.0-rc.2; unused until the row expires
+	// Release 1.0.0-rc.2 wrote such rows. Nothing uses them, and they stay until they expire.
+	isObsolete := strings.HasPrefix(string(name), "revoked ")
 	needsNoValue := string(name) == "creation" || isObsolete
 	complete := hasEarlierValue || needsNoValue
 	if !complete || !slices.Equal(change.By.GetPosition(), position) {
-		p.invalid(p.names.bucket(id), "a change of the setting %q has no earlier value, or is in another row", name)
+		p.invalid(p.names.bucket(bucketID),
+			"a change of the setting %q has no earlier value, or is in another row", name)
 	}
 	return nil
 }
 
-// counter reads a row of volumeTable or usageTable.
+// counter notes the totals that a row of volumeTable or usageTable records. They are compared later with what the pass
+// has counted. For a volume, the "objects" are its buckets.
 func (p *pass) counter(key, value []byte) (err error) {
 	if key[0] == volumeTable {
 		var v ompb.VolumeInfo
@@ -174,7 +182,7 @@ func (p *pass) counter(key, value []byte) (err error) {
 	}
 	var u ompb.Usage
 	err = proto.Unmarshal(value, &u)
-	p.recorded[string(key)] = amount{int64(u.Objects), int64(u.Bytes)}
+	p.recorded[string(key)] = amount{objects: int64(u.Objects), bytes: int64(u.Bytes)}
 	p.recorded[string(metadataCounter(key[1:]))] = amount{bytes: int64(u.MetadataBytes)}
 	return err
 }

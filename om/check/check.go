@@ -61,11 +61,11 @@ type Options struct {
 // Run checks a store. An error means that the check could not be completed, and says nothing about the store.
 func Run(ctx context.Context, store Store, o Options) (*ompb.CheckReport, error) {
 	// The estimated share of the time that the metadata takes. Only the reported progress depends on it.
-	share := 0.7
+	metadataShare := 0.7
 	if o.ReadData {
-		share = 0.05
+		metadataShare = 0.05
 	}
-	m, mended, err := checkAndMend(ctx, store, func(done float64) error { return o.Step(done * share) })
+	m, mended, err := checkAndMend(ctx, store, func(done float64) error { return o.Step(done * metadataShare) })
 	if err != nil {
 		return nil, err
 	}
@@ -73,15 +73,17 @@ func Run(ctx context.Context, store Store, o Options) (*ompb.CheckReport, error)
 	m.checkEncryptionKeys(ctx, store)
 	report := &ompb.CheckReport{ReadData: o.ReadData, Rows: m.sum.rows, Versions: m.versions, Blocks: m.blocks}
 	d := &data{metadata: m, store: store, options: o, report: report, silent: map[string]error{}}
-	d.options.Step = func(done float64) error { return o.Step(share + done*(1-share)) }
+	d.options.Step = func(done float64) error { return o.Step(metadataShare + done*(1-metadataShare)) }
 	if err := d.checkContainers(ctx); err != nil {
 		return nil, err
 	}
 	if err := d.checkBackups(ctx); err != nil {
 		return nil, err
 	}
+	// Deletions stop while the metadata is suspect (contradicted). Only a complete check may let them resume, so an
+	// incomplete one adds an ERROR, which sets m.contradicted.
 	isInconclusive := !m.contradicted && m.incomplete
-	if o.Last.GetDeletionsStopped() && isInconclusive { // this ERROR keeps the deletions stopped
+	if o.Last.GetDeletionsStopped() && isInconclusive {
 		m.add(ompb.Finding_ERROR, KindUnchecked, "an earlier check has found an ERROR that this one cannot rule out")
 	}
 	report.Findings = append(m.list, mended...)
@@ -131,6 +133,7 @@ func checkAndMend(ctx context.Context, store Store, step func(float64) error) (m
 			}
 		}
 	}
+	// m is the result of the last round. A finding that it still has was not mended after all.
 	return m, slices.DeleteFunc(mended, func(f *ompb.Finding) bool {
 		return slices.ContainsFunc(m.list, func(still *ompb.Finding) bool { return still.Text == f.Text })
 	}), nil
@@ -139,6 +142,7 @@ func checkAndMend(ctx context.Context, store Store, step func(float64) error) (m
 // mendsAtOnce is the number of corrections in one entry of the log.
 const mendsAtOnce = 100
 
+// splitMend divides the corrections into requests with at most mendsAtOnce corrections each.
 func splitMend(all *ompb.Mend) (requests []*ompb.Mend) {
 	for some := range slices.Chunk(all.Blocks, mendsAtOnce) {
 		requests = append(requests, &ompb.Mend{Blocks: some})

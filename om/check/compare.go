@@ -48,7 +48,7 @@ func (m *member) flaw(kind, what string) flaw {
 
 // compare asks each datanode of a container for its blocks of a page, and compares them with om's.
 func (d *data) compare(ctx context.Context, p *page) (*comparison, error) {
-	read := d.options.ReadData || d.wasDamaged(p.id)
+	readData := d.options.ReadData || d.wasDamaged(p.id)
 	c := &comparison{page: p}
 	members := make([]*member, len(p.nodes))
 	for i, node := range p.nodes {
@@ -56,11 +56,11 @@ func (d *data) compare(ctx context.Context, p *page) (*comparison, error) {
 		if e := p.info.Encoding; e != nil {
 			members[i].shard = e.Data<<16 | e.Parity<<8 | uint32(i) // the id by which datanodes know the shard
 		}
-		d.list(ctx, p, members[i], read)
+		d.list(ctx, p, members[i], readData)
 	}
 	for _, b := range p.blocks {
 		if b.references > 0 {
-			flaws, err := d.compareBlock(ctx, p, members, b, read)
+			flaws, err := d.compareBlock(ctx, p, members, b, readData)
 			if err != nil {
 				return nil, err
 			}
@@ -75,7 +75,7 @@ func (d *data) compare(ctx context.Context, p *page) (*comparison, error) {
 	for _, m := range members {
 		c.unknown = append(c.unknown, len(m.stored)) // only the blocks that om does not list are left
 	}
-	return c, errors.Join(ctx.Err(), d.advance(0, 0))
+	return c, errors.Join(ctx.Err(), d.advance(0, 0)) // reports the progress that compareBlock has counted
 }
 
 // compareBlock returns the flaws of a block that is in use.
@@ -144,11 +144,12 @@ func matches(stored *dnpb.StoredBlock, b block, e *commonpb.Encoding) bool {
 	return stored.Length == cellsLength(b, e)+trailerLength(b)
 }
 
-// list asks a datanode for its blocks of a page. The first request for a container also has its log inspected.
-func (d *data) list(ctx context.Context, p *page, m *member, read bool) {
+// list asks a datanode for its blocks of a page, and adds them to m.stored. The first request also makes the datanode
+// inspect the container's log file. With readData, the first page has all records of that log inspected.
+func (d *data) list(ctx context.Context, p *page, m *member, readData bool) {
 	req := &dnpb.ListBlocksRequest{Container: p.id, Shard: m.shard, AfterLocal: p.after, Limit: pageSize}
 	req.Inspect = dnpb.ListBlocksRequest_FILE
-	if read && p.after == 0 {
+	if readData && p.after == 0 {
 		req.Inspect = dnpb.ListBlocksRequest_RECORDS
 	}
 	for more := true; more; {
@@ -157,6 +158,8 @@ func (d *data) list(ctx context.Context, p *page, m *member, read bool) {
 			resp, err = d.store.ListBlocks(ctx, m.node, req)
 			return err
 		})
+		// After a failed disk, and for a datanode that ask has noted as silent, the blocks that are not listed count as
+		// unchecked. After any other error, such as ContainerNotFound, they count as lacking.
 		if errors.Is(err, ozerr.DiskFailed) {
 			m.unlisted = err
 		}

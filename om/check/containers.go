@@ -57,7 +57,8 @@ func (d *data) checkContainers(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if !found || id > d.newest.container { // writers must not keep the check from ending
+		// Containers that were created during the check are left out, or writers could keep it from ever ending.
+		if !found || id > d.newest.container {
 			return d.findUnknownContainers(ctx)
 		}
 		d.report.Containers++
@@ -101,9 +102,10 @@ func loadPage(rows Rows, id, after uint64) *page {
 		p.nodes = append(p.nodes, registered.Node)
 	}
 	from := rowKey(blockTable, blockID{id, after + 1}.bytes())
-	ofContainer := from[:1+idSize]
+	ofContainer := from[:1+idSize] // the prefix with the table's byte and the container's id
 	for key, value := range rows.StoredRows(ofContainer, from) {
-		if b, err := decodeBlock(key[1:], withoutFormatByte(value)); err == nil { // the pass has reported the others
+		// A row that cannot be decoded is skipped, because the check of the metadata has reported it.
+		if b, err := decodeBlock(key[1:], withoutFormatByte(value)); err == nil {
 			p.blocks = append(p.blocks, b)
 		}
 		if len(p.blocks) == pageSize {
@@ -116,14 +118,16 @@ func loadPage(rows Rows, id, after uint64) *page {
 
 // checkContainer compares a container with its datanodes, page by page. The last page ends at math.MaxUint64.
 func (d *data) checkContainer(ctx context.Context, id uint64) error {
-	d.open = map[flaw]*tally{}
+	d.open = map[flaw]*tally{} // the findings of this container, which closeFindings completes
 	d.completing = false
+	// after is the local id up to which blocks have been compared. newest.local is the highest one in use.
 	for after := uint64(0); after <= d.newest.local && after < math.MaxUint64; {
 		var p *page
 		if err := d.store.View(ctx, func(rows Rows) error { p = loadPage(rows, id, after); return nil }); err != nil {
 			return err
 		}
-		// A repair may end or begin during the comparison, so om is asked before and after it.
+		// noteCompleting asks whether om is making the container's missing copies already. Such a repair may end or
+		// begin during the comparison, so om is asked before and after it.
 		d.noteCompleting(id)
 		c, err := d.compare(ctx, p)
 		d.noteCompleting(id)
@@ -131,7 +135,8 @@ func (d *data) checkContainer(ctx context.Context, id uint64) error {
 			return err
 		}
 		err = d.store.View(ctx, func(rows Rows) error {
-			if sameMembers(p.info, loadContainer(rows, id)) { // otherwise the page is compared again
+			// If the replica set has changed meanwhile, the result is dropped, and the same page is compared again.
+			if sameMembers(p.info, loadContainer(rows, id)) {
 				d.confirm(rows, c)
 				after = p.last
 			}
@@ -165,7 +170,7 @@ func sameMembers(a, b *ompb.ContainerInfo) bool {
 func (d *data) advance(blocks, bytes uint64) error {
 	// Progress is counted in blocks. Reading this many bytes takes about as long as the fixed work for one block.
 	const bytesPerBlock = 64 << 10
-	all := float64(d.blocks + 1)
+	all := float64(d.blocks + 1) // never 0, because it is the divisor
 	d.done += float64(blocks)
 	if d.options.ReadData {
 		d.done += float64(bytes) / bytesPerBlock
@@ -178,7 +183,7 @@ func (d *data) advance(blocks, bytes uint64) error {
 // the metadata, these are expected.
 func (d *data) findUnknownContainers(ctx context.Context) error {
 	var unknown []uint64
-	complete := d.store.AllHaveReported()
+	allHaveReported := d.store.AllHaveReported()
 	severity := ompb.Finding_ERROR
 	reported := d.store.Reported()
 	err := d.store.View(ctx, func(rows Rows) error {
@@ -190,14 +195,17 @@ func (d *data) findUnknownContainers(ctx context.Context) error {
 		}
 		return nil
 	})
-	reported = d.store.Reported() // om forgets a container only when no datanode reports it any more
+	// om may have forgotten an empty container since the first call. It does so only when no datanode reports the
+	// container any more, so a second call rules that case out.
+	reported = d.store.Reported()
 	for _, id := range unknown {
 		if _, still := slices.BinarySearch(reported, id); still {
 			d.add(severity, KindUnknownContainer,
 				"datanodes have container %d, which the metadata server does not know; it is kept", id)
 		}
 	}
-	if !complete && d.options.Last.GetDeletionsStopped() {
+	// Deletions must not resume only because the datanode with an unknown container is away.
+	if !allHaveReported && d.options.Last.GetDeletionsStopped() {
 		d.repeatUnknownContainers()
 	}
 	return err

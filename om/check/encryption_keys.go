@@ -32,7 +32,9 @@ func (m *metadata) checkEncryptionKeys(ctx context.Context, store Store) {
 	for _, failure := range failures {
 		finding := m.add(ompb.Finding_WARNING, KindMissingKey, "%s", failure.Text())
 		for i, name := range m.keyUsers[failure.Key.WrappedBy()] {
-			if i == namesPerKey { // the extra name only shows that there are more
+			// keyUsers has at most one name beyond namesPerKey, as a sign that more objects need the key. Once
+			// MoreObjects is set, m.name adds no further name.
+			if i == namesPerKey {
 				finding.MoreObjects = true
 			}
 			m.name(finding, name)

@@ -6,22 +6,23 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// explain turns the unbalanced accounts of one subject into findings.
+// explain turns the accounts of one block or row into findings. An account says how often other rows need a fact
+// (expected), and how often the tables have it (stated).
 func (p *pass) explain(accounts []*account) {
 	if first := accounts[0]; slices.Contains([]byte{blockTable, referenceTable, deletedTable}, first.table) {
 		p.explainBlock(blockIDAt([]byte(first.subject)), accounts)
 		return
 	}
 	// A row with a wrong value is both missing and stray. It is reported only once, as "missing or wrong".
-	isExpected := slices.ContainsFunc(accounts, func(a *account) bool { return a.expected > a.stated })
+	isAlsoMissing := slices.ContainsFunc(accounts, func(a *account) bool { return a.expected > a.stated })
 	for _, a := range accounts {
 		switch {
 		case a.expected > a.stated:
 			finding := p.add(ompb.Finding_ERROR, KindMissingRow, "%s is missing or wrong (row %q)",
 				purpose(a.table), a.subject)
 			p.name(finding, a.holder)
-			p.mendable[finding] = p.derive(a)
-		case a.expected < a.stated && !isExpected:
+			p.mendable[finding] = p.derive(a) // also adds the correction
+		case a.expected < a.stated && !isAlsoMissing:
 			finding := p.add(ompb.Finding_ERROR, KindStrayRow, "%s belongs to nothing (row %q)",
 				purpose(a.table), a.subject)
 			p.name(finding, a.holder)
@@ -29,7 +30,8 @@ func (p *pass) explain(accounts []*account) {
 	}
 }
 
-// derive adds the correction of a missing row, and reports whether the row follows from others.
+// derive adds a correction to p.mend if the missing row of an account can be computed from the row that expects it,
+// which is a.sources[0]. It reports whether it has added one.
 func (p *pass) derive(a *account) bool {
 	switch a.table {
 	case markerTable, versionIDTable:

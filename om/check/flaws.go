@@ -35,11 +35,13 @@ func (f flaw) needsWholeRepair() bool {
 // maxDamagedContainers is the number of containers that the next check reads again.
 const maxDamagedContainers = 10_000
 
-// confirm turns the flaws of those blocks that are still in use into findings, and asks for their repair.
+// confirm turns the flaws of those blocks that are still in use into findings, and asks for their repair. rows is newer
+// than the comparison, during which blocks may have been freed. confirm also accounts for the blocks that datanodes
+// have and om does not list.
 func (d *data) confirm(rows Rows, c *comparison) {
 	for _, b := range c.flawed {
-		now, err := decodeBlock(b.blockID.bytes(), storedValue(rows, rowKey(blockTable, b.blockID.bytes())))
-		if err != nil || now.references == 0 {
+		current, err := decodeBlock(b.blockID.bytes(), storedValue(rows, rowKey(blockTable, b.blockID.bytes())))
+		if err != nil || current.references == 0 {
 			continue
 		}
 		for _, f := range b.flaws {
@@ -50,7 +52,7 @@ func (d *data) confirm(rows Rows, c *comparison) {
 			}
 		}
 	}
-	for i, n := range c.unknown {
+	for i, n := range c.unknown { // datanode i has n such blocks
 		if !c.info.Fenced && !c.info.Preserved { // a writer may still commit these blocks
 			d.report.UncommittedCopies += uint64(n)
 		} else if n > 0 {
@@ -66,7 +68,7 @@ func (d *data) note(container uint64, f flaw, blocks int) *ompb.Finding {
 		f.severity = ompb.Finding_NOTE
 		f.kind = KindRepairing
 	}
-	if d.open[f] == nil {
+	if d.open[f] == nil { // the first blocks with this flaw; later ones share their finding
 		d.open[f] = &tally{finding: d.add(f.severity, f.kind, "container %d: %s", container, f.text)}
 		if f.needsWholeRepair() {
 			d.store.RepairContainer(container)
@@ -77,8 +79,8 @@ func (d *data) note(container uint64, f flaw, blocks int) *ompb.Finding {
 	return d.open[f].finding
 }
 
-// rememberIfDamaged lists a container for the next check to read again, if the flaw is damage, or if earlier damage
-// cannot be ruled out.
+// rememberIfDamaged lists a container for the next check to read again, if the flaw is damage. If the last check has
+// listed the container, any flaw worse than a note keeps it listed, because the damage cannot be ruled out.
 func (d *data) rememberIfDamaged(container uint64, f flaw) {
 	isDamage := f.kind == KindDamagedCopy || f.kind == KindLostBlocks
 	mayBeDamaged := isDamage || d.wasDamaged(container)

@@ -45,7 +45,9 @@ type ledger struct {
 
 func newLedger() *ledger { return &ledger{bins: make([]bin, bins)} }
 
-// enter adds n to the balance of a fact. In the second pass it returns the account, if the fact is collected.
+// enter records that a fact is expected (n > 0) or stated (n < 0). The first pass only sums up hashes, in the bin of
+// the fact's subject, and enter returns nil. In the second pass, it returns the fact's account for the caller to
+// update, if its bin was unbalanced and was chosen for a closer look.
 func (l *ledger) enter(table byte, subject, detail []byte, n int64) *account {
 	l.hash.Reset()
 	l.hash.Write(subject)
@@ -87,7 +89,9 @@ func (l *ledger) state(table byte, subject, detail []byte, n int64) *account {
 	return a
 }
 
-// endFirstPass chooses the bins for the second pass. It returns their number, and that of all unbalanced bins.
+// endFirstPass chooses the bins whose facts the second pass collects one by one. These are the unbalanced bins, in
+// which expected and stated facts have not cancelled out, up to about maxCollected facts. It returns the number of
+// chosen bins, and that of all unbalanced ones.
 func (l *ledger) endFirstPass() (chosen, unbalanced int) {
 	l.accounts = map[fact]*account{}
 	entries := 0

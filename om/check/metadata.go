@@ -77,15 +77,16 @@ func checkMetadata(rows Rows, step func(done float64) error) (*metadata, error) 
 		for _, accounts := range l.unbalanced() {
 			p.explain(accounts)
 		}
-		if chosen < unbalanced {
+		if chosen < unbalanced { // the second pass could look at only some of the mismatches
 			finding := p.add(ompb.Finding_ERROR, KindReferences,
 				"at least %d further rows disagree, which are too many to name", unbalanced-chosen)
-			p.mendable[finding] = true
+			p.mendable[finding] = true // later rounds of corrections get to these rows
 		}
 	}
 	p.checkSnapshotCounts()
 	p.tallyUsage()
 	p.compareCounters()
+	// om keeps a checksum of all rows that it has written. A mismatch means that the tables themselves are damaged.
 	if want := recordedSum(rows); p.sum != want {
 		p.sumDiffers = true
 		p.mend = &ompb.Mend{}           // no correction may be derived from damaged rows
@@ -106,7 +107,8 @@ func Metadata(rows Rows) ([]*ompb.Finding, *ompb.Mend, error) {
 	return m.list, m.mend, nil
 }
 
-// readAll makes one pass over all rows: it checks each by itself, and enters its facts into the ledger.
+// readAll makes one pass over all rows: it checks each by itself, and enters its facts into the ledger. step gets the
+// progress, between 0 and 1.
 func readAll(rows Rows, l *ledger, step func(done float64) error) (*pass, error) {
 	p := &pass{
 		metadata: metadata{names: bucketNames{}, mend: &ompb.Mend{}, mendable: map[*ompb.Finding]bool{}},
@@ -116,7 +118,7 @@ func readAll(rows Rows, l *ledger, step func(done float64) error) (*pass, error)
 	p.keyUsers = map[string][]string{}
 	p.keySamples = ompb.KeySamples{}
 	p.loadBuckets()
-	all := float64(recordedSum(rows).rows + 1)
+	all := float64(recordedSum(rows).rows + 1) // never 0, because it is the divisor
 	for key, value := range rows.StoredRows(nil, nil) {
 		if key[0] == appliedTable {
 			continue // it holds the sum of the other rows
@@ -178,9 +180,9 @@ func (p *pass) anyRow(key, value []byte) error {
 	case volumeTable, usageTable:
 		return p.counter(key, value)
 	case markerTable, versionIDTable, s3NameTable:
-		p.ledger.state(table, key, value, 1)
+		p.ledger.state(table, key, value, 1) // another row must expect this row, with exactly this value
 	case bodyTable, partTable, documentTable, completedAtTable:
-		p.ledger.state(table, key, nil, 1)
+		p.ledger.state(table, key, nil, 1) // another row must expect this row, with any value
 	}
 	return nil
 }

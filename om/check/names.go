@@ -59,7 +59,8 @@ func (n bucketNames) holder(rows Rows, reference []byte) string {
 	return fmt.Sprintf("(invalid reference %q)", reference)
 }
 
-// version names the version of a key that has an order. Its version id is in the current row, or in a noncurrent one.
+// version returns the name of an object's version for a finding. order identifies the version among those of its key.
+// The version id is looked up in the current row and in the noncurrent one, and is left out if neither matches.
 func (n bucketNames) version(rows Rows, bucket, key, order []byte) string {
 	for _, row := range [][]byte{
 		rowKey(currentTable, bucket, key), rowKey(versionTable, bucket, escape(key), inverted(order)),

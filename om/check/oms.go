@@ -16,9 +16,11 @@ type OM struct {
 	Differs string // how its rows differ from those of the leader
 }
 
-// checkOMs compares the oms with each other. If the check reads data, each om also verifies its files.
+// checkOMs compares the oms with each other. Each om also verifies its files if the check reads data, or if the last
+// check has found a damaged file.
 func (f *findings) checkOMs(ctx context.Context, store Store, o Options) {
 	wasDamaged := o.fileWasDamaged()
+	// After earlier damage, files that cannot be verified count as damaged, so that the next check tries again.
 	unverified := o.kindOfUnverified()
 	all := store.OMs(ctx)
 	// Like a datanode, a silent om gets a second chance.
@@ -46,7 +48,8 @@ func (f *findings) checkOMs(ctx context.Context, store Store, o Options) {
 	}
 }
 
-// checkBackups has the datanodes verify their backups of the metadata, whenever the oms verify their files.
+// checkBackups has the datanodes verify their backups of the metadata. That happens only if the check reads data, or if
+// the last check has found a damaged file.
 func (d *data) checkBackups(ctx context.Context) error {
 	if !d.options.ReadData && !d.options.fileWasDamaged() {
 		return nil

@@ -51,7 +51,8 @@ func (r *reading) fail(f flaw) {
 }
 
 // readBlock reads a block from datanodes that list it correctly, and returns at most one flaw for each of them.
-// unusable is the largest number of them that are damaged in the same unit.
+// unusable is the largest number of them that are damaged in the same unit. A unit is the range that one checksum
+// covers. e is nil for replicas.
 func (d *data) readBlock(ctx context.Context, b block, e *commonpb.Encoding, members []*member) (flaws []flaw,
 	unusable int, err error) {
 	readings := make([]*reading, len(members))
@@ -74,6 +75,7 @@ func (d *data) readBlock(ctx context.Context, b block, e *commonpb.Encoding, mem
 			}, d.buffers[i])
 		}
 		whole.add(offset)
+		// Progress counts the bytes of the block once: a chunk for each data shard, or one chunk for all replicas.
 		if err := d.advance(0, size*uint64(max(e.GetData(), 1))); err != nil {
 			return nil, 0, err
 		}
@@ -92,7 +94,9 @@ func (d *data) readBlock(ctx context.Context, b block, e *commonpb.Encoding, mem
 	return flaws, damagedTogether(b, e, readings), nil
 }
 
-// damagedTogether returns the largest number of copies or pieces that are damaged in the same unit.
+// damagedTogether returns the largest number of copies or pieces that are damaged in the same unit. A unit is the range
+// that one checksum covers. Damage in different units does not add up, because each unit can be read from other
+// datanodes.
 func damagedTogether(b block, e *commonpb.Encoding, readings []*reading) int {
 	everywhere := 0
 	worst := 0
@@ -100,7 +104,7 @@ func damagedTogether(b block, e *commonpb.Encoding, readings []*reading) int {
 	for _, r := range readings {
 		isDamaged := r.problem != nil && r.problem.kind == KindDamagedCopy
 		if isDamaged && len(r.badUnits) == 0 {
-			everywhere++ // the checksums of its units do not show where
+			everywhere++ // the damage cannot be located, so it counts for every unit
 		}
 		for _, offset := range r.badUnits {
 			byUnit[offset]++
@@ -116,7 +120,8 @@ func damagedTogether(b block, e *commonpb.Encoding, readings []*reading) int {
 	return everywhere + worst
 }
 
-// readChunk reads the next chunk of a copy or piece into r, and records which of its units are damaged or unreadable.
+// readChunk reads the next chunk of a copy or piece into r, and records which of its units are damaged or unreadable. A
+// unit is the range that one checksum covers.
 func (d *data) readChunk(ctx context.Context, r *reading, req *dnpb.ReadRequest, buf []byte) {
 	var resp *dnpb.ReadResponse
 	err := d.ask(ctx, r.node, func() (err error) {
@@ -124,7 +129,7 @@ func (d *data) readChunk(ctx context.Context, r *reading, req *dnpb.ReadRequest,
 		return err
 	})
 	switch {
-	case d.silent[r.node.Id] != nil:
+	case d.silent[r.node.Id] != nil: // ask has given up on this datanode, which says nothing about its bytes
 		r.fail(d.silence(r.member))
 	case err != nil || uint64(len(r.chunk)) != req.Length:
 		r.fail(r.flaw(KindDamagedCopy, "has blocks that cannot be read"))
@@ -185,30 +190,34 @@ func (s *stripes) add(offset uint64) {
 	if !s.complete() {
 		return
 	}
-	end := cellsLength(s.block, s.encoding)
-	data := int(s.encoding.Data)
-	size := min(cellSize, end-min(offset, end)) // of each cell; the rest of a chunk belongs to the trailer
+	// A piece consists of one cell for each stripe, followed by a trailer. The trailers are compared at the end.
+	trailerOffset := cellsLength(s.block, s.encoding)
+	dataShards := int(s.encoding.Data)
+	// The first size bytes of each chunk are its cell. size is 0 if the whole chunk belongs to the trailer.
+	size := min(cellSize, trailerOffset-min(offset, trailerOffset))
 	cells := make([][]byte, len(s.pieces))
 	for i, r := range s.pieces {
 		s.trailers[i] = append(s.trailers[i], r.chunk[size:]...)
 		cells[i] = r.chunk[:size]
-		if i < data {
-			s.addData(cells[i][:min(size, s.rest)]) // without the padding of the last stripe
+		if i < dataShards {
+			// s.rest is what remains of the block. Any bytes beyond that are the padding of the last stripe.
+			s.addData(cells[i][:min(size, s.rest)])
 		}
 	}
-	code, err := reedsolomon.New(data, len(cells)-data, reedsolomon.WithMaxGoroutines(1))
+	code, err := reedsolomon.New(dataShards, len(cells)-dataShards, reedsolomon.WithMaxGoroutines(1))
 	if size == 0 || err != nil {
 		return
 	}
-	if fits, _ := code.Verify(cells); fits { // fails only for cells of different sizes
+	// Verify returns an error only for cells of different sizes.
+	if fits, _ := code.Verify(cells); fits {
 		return
 	}
 	// Compute the parity from the data, to find out which parity pieces differ.
-	for i := data; i < len(cells); i++ {
+	for i := dataShards; i < len(cells); i++ {
 		cells[i] = make([]byte, size)
 	}
 	err = code.Encode(cells)
-	for i := data; i < len(cells); i++ {
+	for i := dataShards; i < len(cells); i++ {
 		if err != nil || !bytes.Equal(cells[i], s.pieces[i].chunk[:size]) {
 			s.wrongParity[i] = true
 		}
@@ -219,9 +228,10 @@ func (s *stripes) add(offset uint64) {
 func (s *stripes) addData(p []byte) {
 	s.crcSoFar = updateCRC(s.crcSoFar, p)
 	for len(p) > 0 {
+		// s.rest bytes of the block are still to come, so s.length-s.rest is the offset of p in the block.
 		leftInUnit := unitSize - (s.length-s.rest)%unitSize
 		n := min(uint64(len(p)), leftInUnit)
-		s.unit = updateCRC(s.unit, p[:n])
+		s.unit = updateCRC(s.unit, p[:n]) // the checksum of the unfinished unit
 		s.rest -= n
 		p = p[n:]
 		if s.rest == 0 || n == leftInUnit {
@@ -231,7 +241,8 @@ func (s *stripes) addData(p []byte) {
 	}
 }
 
-// judge marks the pieces that do not fit, or returns a flaw of the block if the data are wrong.
+// judge runs after the whole block was read. If the data shards do not give the checksum in the metadata, it returns a
+// flaw of the block. Otherwise it marks each piece with a wrong parity or trailer as damaged.
 func (s *stripes) judge() []flaw {
 	if !s.complete() {
 		return nil

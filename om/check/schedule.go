@@ -53,19 +53,22 @@ type Retry struct {
 	result int64 // when the early check finished; 0: not known yet
 }
 
-// Due reports whether to repeat the last check now. settled reports whether all servers answer and no repair is left.
+// Due reports whether to repeat the last check now. settled reports whether all servers answer and no repair is left. A
+// failed check is repeated early only once each time that the store has become settled.
 func (r *Retry) Due(last *ompb.CheckReport, now time.Time, settled func() bool) bool {
 	hasFailed := last != nil && !last.Passed
 	if !hasFailed || !settled() {
 		*r = Retry{}
 		return false
 	}
+	// tried says that an early check was started, and result identifies its report by the time at which it finished.
 	if r.tried && r.result == 0 {
 		r.result = last.FinishedNs // the first report after an early check is that check's own
 	}
 	if last.FinishedNs == r.result {
 		return false // the early check has failed too, and nothing has happened since
 	}
+	// The pause is a multiple of the check's duration, so that a long check does not run most of the time.
 	rest := max(leastRetry, scheduledRest*time.Duration(last.FinishedNs-last.StartedNs))
 	if now.Sub(time.Unix(0, last.FinishedNs)) < rest {
 		return false
@@ -174,7 +177,7 @@ func (t *Throttle) Rest(ctx context.Context) {
 		return
 	}
 	factor := time.Duration(scheduledRest)
-	if t.Requests != nil {
+	if t.Requests != nil { // an operator has requested the check; Requests counts the requests of clients
 		before := t.requests
 		t.requests = t.Requests()
 		factor = requestedRest
@@ -182,7 +185,7 @@ func (t *Throttle) Rest(ctx context.Context) {
 			factor = 0 // an operator waits, and there is no client to disturb
 		}
 	}
-	if !t.began.IsZero() && factor > 0 {
+	if !t.began.IsZero() && factor > 0 { // began is zero in the first call
 		worked := min(took, 10*workSlice) // a longer step has waited for something
 		ticks.Sleep(ctx, factor*worked)
 	}

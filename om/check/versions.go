@@ -17,42 +17,45 @@ import (
 
 // currentVersion checks the current version of a key, and adds it to the usage of its bucket.
 func (p *pass) currentVersion(row, value []byte) error {
-	v, bodies, err := decodeVersion(value)
+	v, bodyRows, err := decodeVersion(value)
 	if err != nil || len(row) <= idSize {
 		return cmp.Or(err, errMalformed)
 	}
+	// The row key is the id of the bucket, followed by the key of the object.
 	bucket := number(row)
 	key := row[idSize:]
 	name := func() string { return p.names.object(bucket, key, v.VersionId) }
 	if v.DeleteMarker {
 		p.invalid(name(), "a delete marker is among the current versions")
 	}
-	p.version(v, bodies, rowKey(versionReference, row, orderOf(v)), name)
+	p.version(v, bodyRows, rowKey(versionReference, row, orderOf(v)), name)
 	p.use(bucket, amount{objects: 1, bytes: int64(v.Size)}, v.MetadataBytes, name)
 	return nil
 }
 
 // olderVersion checks a noncurrent version or a delete marker.
 func (p *pass) olderVersion(row, value []byte) error {
+	// The order ranks the versions of a key by age. The row key has it inverted, so that the newest sorts first.
 	bucket, key, invertedOrder, errKey := splitName(row, orderSize)
-	v, bodies, err := decodeVersion(value)
+	v, bodyRows, err := decodeVersion(value)
 	if err = cmp.Or(errKey, err); err != nil {
 		return err
 	}
 	name := func() string { return p.names.object(bucket, key, cmp.Or(v.VersionId, "null")) }
 	order := orderOf(v)
-	escaped := row[:len(row)-orderSize]
+	bucketAndKey := row[:len(row)-orderSize]
 	if !bytes.Equal(inverted(invertedOrder), order) {
 		p.invalid(name(), "a version is in the row of another one")
 	}
-	if !bytes.Equal(escaped, p.lastKey) { // the first row of a key has its newest version
-		p.lastKey = append(p.lastKey[:0], escaped...)
+	if !bytes.Equal(bucketAndKey, p.lastKey) { // the first row of a key has its newest version
+		p.lastKey = append(p.lastKey[:0], bucketAndKey...)
 		p.newestOfOlder(row, key, v, name)
 	}
-	if !containsOrder(v.VersionId) { // such a version is found only through the index of version ids
-		p.expectRow(rowKey(versionIDTable, escaped, []byte(cmp.Or(v.VersionId, "null"))), order, name, row)
+	// Most version ids spell out the order. Any other version is found only through the index of version ids.
+	if !containsOrder(v.VersionId) {
+		p.expectRow(rowKey(versionIDTable, bucketAndKey, []byte(cmp.Or(v.VersionId, "null"))), order, name, row)
 	}
-	p.version(v, bodies, rowKey(versionReference, row[:idSize], key, order), name)
+	p.version(v, bodyRows, rowKey(versionReference, row[:idSize], key, order), name)
 	if v.DeleteMarker {
 		p.use(bucket, amount{}, v.MetadataBytes, name)
 	} else {
@@ -68,15 +71,15 @@ func containsOrder(versionID string) bool {
 	return isOrder && hex.EncodeToString(order) == versionID
 }
 
-// newestOfOlder checks the first row of a key in versionTable. It is older than the current version, or it is the
-// delete marker that hides the key.
+// newestOfOlder checks v, the newest noncurrent version of a key. If the key has a current version, v must be older. If
+// it has none, v must be a delete marker, which also needs a row in markerTable.
 func (p *pass) newestOfOlder(row, key []byte, v *ompb.KeyInfo, name func() string) {
-	value := storedValue(p.rows, rowKey(currentTable, row[:idSize], key))
-	current, _, err := decodeVersion(value)
+	currentRow := storedValue(p.rows, rowKey(currentTable, row[:idSize], key))
+	current, _, err := decodeVersion(currentRow) // the check of that row reports an error
 	switch {
-	case value == nil && v.DeleteMarker:
+	case currentRow == nil && v.DeleteMarker:
 		p.expectRow(rowKey(markerTable, row[:idSize], key), orderOf(v), name, row)
-	case value == nil:
+	case currentRow == nil:
 		p.name(p.add(ompb.Finding_ERROR, KindMissingRow,
 			"a key has noncurrent versions, but neither a current one nor a delete marker"), name())
 	case err == nil && bytes.Compare(orderOf(current), orderOf(v)) <= 0:
@@ -108,16 +111,19 @@ func (p *pass) removal(row, value []byte) error {
 	if err := proto.Unmarshal(value, &r); err != nil || len(row) != idSize+positionSize {
 		return cmp.Or(err, errMalformed)
 	}
+	// The ledger returns an account only in its second pass, which explains mismatches and needs the object's name.
 	if a := p.ledger.state(removalTable, rowKey(removalTable, row), []byte(r.Key), 1); a != nil {
 		a.holder = p.names.pastVersion(number(row), []byte(r.Key))
 	}
 	return nil
 }
 
-// version checks what all kinds of versions have in common.
-func (p *pass) version(v *ompb.KeyInfo, bodies [][]byte, reference []byte, name func() string) {
+// version checks what all kinds of versions have in common. bodyRows are the keys of further rows with the rest of a
+// large version, which is merged into v. reference identifies the version in the reference rows of its blocks. name
+// names it in findings.
+func (p *pass) version(v *ompb.KeyInfo, bodyRows [][]byte, reference []byte, name func() string) {
 	p.versions++
-	for _, row := range bodies {
+	for _, row := range bodyRows {
 		p.expectRow(row, nil, name, nil)
 		if err := mergeInto(v, storedValue(p.rows, row)); err != nil {
 			p.invalid(name(), "row %q cannot be read: %v", row, err)
@@ -142,14 +148,16 @@ func (p *pass) version(v *ompb.KeyInfo, bodies [][]byte, reference []byte, name 
 	p.holdBlocks(v.Blocks, stored, reference, name)
 }
 
-// freedLayout expects the body rows that om keeps for the readers of a removed version.
+// freedLayout checks the row of a freed layout, which is the list of blocks that om keeps for the readers of a removed
+// version. That list is stored in numbered rows of bodyTable, and each of them must exist.
 func (p *pass) freedLayout(row, value []byte) error {
 	var freed ompb.FreedLayout
 	if err := proto.Unmarshal(value, &freed); err != nil || freed.Layout.GetRows() > maxBodyRows {
 		return cmp.Or(err, errMalformed)
 	}
+	noObjectName := func() string { return "" } // the version is gone, so a finding cannot name it
 	for i := range uint32(freed.Layout.GetRows()) {
-		p.expectRow(binary.BigEndian.AppendUint32(rowKey(bodyTable, row), i), nil, func() string { return "" }, nil)
+		p.expectRow(binary.BigEndian.AppendUint32(rowKey(bodyTable, row), i), nil, noObjectName, nil)
 	}
 	return nil
 }
@@ -199,8 +207,8 @@ func (p *pass) upload(row, value []byte) error {
 	used := amount{}
 	metadata := u.MetadataBytes
 	for partRow, value := range p.rows.StoredRows(rowKey(partTable, id), nil) {
-		p.versions++
-		p.expectRow(partRow, nil, name, nil)
+		p.versions++                         // the report counts a part as a version
+		p.expectRow(partRow, nil, name, nil) // a part that no upload expects is reported as stray
 		var part ompb.PartInfo
 		if err := proto.Unmarshal(withoutFormatByte(value), &part); err != nil {
 			p.invalid(name(), "row %q cannot be read: %v", partRow, err)
