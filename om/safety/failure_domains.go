@@ -89,6 +89,7 @@ func newRacks(servers []Server) domains {
 		}
 		return append(machineKeys(s), "rack "+s.Rack)
 	})
+	// racks[i] is the domain of server i. If no server of a domain names a rack, the domain may be in any rack.
 	named := map[int]bool{}
 	for i, s := range servers {
 		named[racks[i]] = named[racks[i]] || s.Rack != ""

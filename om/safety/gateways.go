@@ -71,7 +71,8 @@ func (g *Gateways) Running(ctx context.Context, listening time.Time) []*ompb.Ann
 	return g.Heard()
 }
 
-// Heard is like Running, but does not wait.
+// Heard returns the last announcement of each running gateway. Unlike Running, it does not wait for announcements, so
+// the list of a new leader may be incomplete.
 func (g *Gateways) Heard() (running []*ompb.AnnounceGateway) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -89,22 +90,24 @@ func (g *Gateways) Await(ctx context.Context, listening time.Time) []Server {
 	ctx, cancel := context.WithTimeout(ctx, announcementWait)
 	defer cancel()
 	for asked := time.Now(); ; {
-		servers, expected := g.since(asked)
-		complete := !expected && time.Since(listening) > announcementWait
+		servers, mayAnnounce := g.since(asked)
+		// The wait ends early if every gateway that was running has announced itself, unless this leader is so new that
+		// it may not know them all.
+		complete := !mayAnnounce && time.Since(listening) > announcementWait
 		if complete || !ticks.Sleep(ctx, 50*time.Millisecond) {
 			return servers
 		}
 	}
 }
 
-// since returns the gateways. expected is true if a gateway that was running shortly before the time
-// asked has not announced itself since.
-func (g *Gateways) since(asked time.Time) (servers []Server, expected bool) {
+// since describes all known gateways. One that has announced itself after the time asked is Good. One that did so
+// shortly before is Unconfirmed, and any other is Gone. mayAnnounce reports whether one is Unconfirmed.
+func (g *Gateways) since(asked time.Time) (servers []Server, mayAnnounce bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(g.byID)) {
 		a := g.byID[id]
-		host, port, _ := net.SplitHostPort(a.Name) // "" is no name
+		host, port, _ := net.SplitHostPort(a.Name) // after an error, host is "", which matches no name
 		s := Server{ID: id, Kind: Gateway, Title: "gateway " + a.Title(), Names: []string{a.Name, host},
 			Machine: a.Machine, BootID: a.BootId, Announced: a.AnnounceGateway}
 		if a.Ip != "" {
@@ -115,11 +118,11 @@ func (g *Gateways) since(asked time.Time) (servers []Server, expected bool) {
 			s.Condition = Good
 		case asked.Sub(a.at) < runningWithin:
 			s.Condition = Unconfirmed
-			expected = true
+			mayAnnounce = true
 		}
 		servers = append(servers, s)
 	}
-	return servers, expected
+	return servers, mayAnnounce
 }
 
 // AddGateways adds gateways to the census. At least one of them must keep running.
@@ -150,8 +153,9 @@ func failingKeys(gateways []Server) (ids []string) {
 	return slices.Compact(ids)
 }
 
-// keepOneWithout adds a service that needs one of the gateways that do not have a problem. If all gateways have the
-// problem, no service is added, so that they can be restarted with the right keys.
+// keepOneWithout makes the census refuse to stop the last gateway that is free of a problem, such as a wrong key. It
+// adds a service that needs one of these gateways. If all gateways have the problem, no service is added, so that they
+// can be restarted with the right keys.
 func (c *Census) keepOneWithout(gateways []Server, hasProblem func(*ompb.AnnounceGateway) bool, problem string) {
 	service := Service{Group: Group{Need: 1}, Outage: "The other gateways " + problem + "."}
 	affected := false
@@ -171,6 +175,7 @@ func (c *Census) keepOneWithout(gateways []Server, hasProblem func(*ompb.Announc
 }
 
 // decryptionServices returns a service for each key with which one running gateway encrypts, and which another lacks.
+// Each service needs one gateway that has the key, so that the last of them is not allowed to stop.
 func decryptionServices(gateways []Server) (services []Service) {
 	running := slices.DeleteFunc(slices.Clone(gateways), func(s Server) bool { return s.Condition == Gone })
 	inUse := map[string]bool{}
@@ -196,7 +201,8 @@ func decryptionServices(gateways []Server) (services []Service) {
 }
 
 // gatewaysToTry returns the running gateways that would stop and those that would remain. It returns nothing if their
-// announcements prove that the remaining ones have every encryption key, which is never the case with Vault.
+// announcements prove that the remaining ones have every encryption key, which is never the case with Vault. Otherwise
+// the keys have to be tried out on these gateways. stopped has positions in c.Servers.
 func (c *Census) gatewaysToTry(stopped []int) (stopping, remaining []string) {
 	var leavingKeys, remainingKeys []string
 	vault := false

@@ -19,6 +19,8 @@ func (c *Census) MayFail() *ompb.Safety {
 	s.Unknown = !proto.Equal(s.Data, x.tolerance(c.Data, Unconfirmed)) ||
 		!proto.Equal(s.Metadata, x.tolerance(metadata, Unconfirmed))
 	s.ShortMetadata = len(x.holders(c.Metadata, Good)) < c.Metadata.Wanted
+	// holders counts the copies in the given condition or a better one: Damaged < Unconfirmed < Good. Need is the
+	// number of copies that a read needs, and Wanted is full redundancy.
 	for _, g := range c.Data {
 		switch {
 		case len(x.holders(g, Good)) >= g.Wanted: // the container is complete
@@ -70,7 +72,8 @@ func Unknown() *ompb.Safety {
 	return &ompb.Safety{Unknown: true, Summary: "It is unknown at the moment which losses the store survives."}
 }
 
-// summary says in a few sentences which losses the store survives.
+// summary says in a few sentences which losses the store survives. s.Data is what the objects survive, and s.Store is
+// what both the objects and the metadata survive.
 func (x *index) summary(s *ompb.Safety) string {
 	switch {
 	case s.UnreadableContainers > 0:
@@ -81,7 +84,7 @@ func (x *index) summary(s *ompb.Safety) string {
 		return "Not protected against a disk failure: " + x.weakness("some objects have", x.Data) + "."
 	}
 	summary := "Survives the loss of any " + describe(s.Store) + "."
-	if s.Store.Disks == 0 {
+	if s.Store.Disks == 0 { // the data was ruled out above, so the metadata is the weak part
 		summary = "Not protected against a disk failure: " +
 			x.weakness("the metadata has", []Group{x.Metadata}) + "."
 	}
@@ -112,7 +115,8 @@ func (x *index) uploadsDependOnOne(d domains) bool {
 	return false
 }
 
-// weakness says why the failure of one disk can destroy one of the groups.
+// weakness says why the failure of one disk can destroy one of the groups. subject is the start of the sentence,
+// including its verb.
 func (x *index) weakness(subject string, groups []Group) string {
 	withoutSpare := func(g Group) bool { return len(x.holders(g, Good)) <= g.Need }
 	switch i := slices.IndexFunc(groups, withoutSpare); {

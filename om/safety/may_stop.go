@@ -59,12 +59,12 @@ func (x *index) addUsableSpace(answer *ompb.StopAnswer, stopped []int) {
 // objections returns what would be lost or would fail without some servers.
 func (x *index) objections(stopped []int) (reasons []string) {
 	// om cannot know what an unresponsive datanode holds. It may hold the last copy of data that the others lack.
-	blind := slices.ContainsFunc(stopped, func(i int) bool {
+	stopsSilentNode := slices.ContainsFunc(stopped, func(i int) bool {
 		return x.Servers[i].Kind == Datanode && x.Servers[i].Condition != Good
 	})
 	containers := 0
 	for _, g := range x.Data {
-		mayLoseLastCopy := blind && len(x.holders(g, Good)) < g.Need
+		mayLoseLastCopy := stopsSilentNode && len(x.holders(g, Good)) < g.Need
 		if x.dependsOn(g, stopped) || mayLoseLastCopy {
 			containers++
 		}
@@ -83,6 +83,8 @@ func (x *index) objections(stopped []int) (reasons []string) {
 // outages returns which requests would fail without some servers, although nothing would be lost.
 func (x *index) outages(stopped []int) (reasons []string) {
 	for _, service := range x.Services {
+		// The need depends on who stops: a write makes do with fewer replicas if datanodes are down, but not if they
+		// are full.
 		service.Need = x.needWithout(service, stopped)
 		lacksMachines := service.AcrossMachines && x.leavesOneMachine(service, stopped)
 		if x.dependsOn(service.Group, stopped) || lacksMachines {
@@ -92,8 +94,8 @@ func (x *index) outages(stopped []int) (reasons []string) {
 	return reasons
 }
 
-// leavesOneMachine reports whether a service loses servers, and the rest are on a single machine. Like the block
-// allocator, it goes by the configured names, so containers on one host are separate machines.
+// leavesOneMachine reports whether a service loses some of its servers, and the rest are on at most one machine. Like
+// the block allocator, it goes by the configured machine names, so Docker containers on one host are separate machines.
 func (x *index) leavesOneMachine(s Service, stopped []int) bool {
 	loses := false
 	machines := map[string]bool{}

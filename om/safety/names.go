@@ -26,8 +26,9 @@ func (x *index) resolve(names []string) (servers []int, err error) {
 	return append(servers, x.backupLostWith(servers)...), nil
 }
 
-// backupLostWith returns the backup of a restore if it may be on a disk of one of the datanodes among some servers.
-// Until a gateway serves the backup, it may be on any disk.
+// backupLostWith returns the backup from which a restore is reading, if it may share a disk with a datanode among
+// servers. Until a gateway serves the backup, it may be on any disk. The argument and the result are positions in
+// x.Servers.
 func (x *index) backupLostWith(servers []int) []int {
 	return x.where(func(backup Server) bool {
 		if backup.Kind != Backup {
@@ -72,7 +73,8 @@ func (x *index) named(name string) []int {
 	})
 }
 
-// onDisk returns the servers with a directory in the folder "/path" or "NAME:/path", or on the same file system.
+// onDisk returns the servers that have a directory below the folder that name gives, and all servers that share a file
+// system with such a directory. name is "/path", or "NAME:/path" for only one server or machine.
 func (x *index) onDisk(name string) (servers []int) {
 	candidates := x.where(func(Server) bool { return true })
 	folder := name

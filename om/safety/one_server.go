@@ -18,7 +18,8 @@ type MemberDisk struct {
 }
 
 // UseDisks changes the census of a single om and its datanodes into that of a store on several disks. Each
-// disk takes the condition of its datanode, which has just checked the disk.
+// disk takes the condition of its datanode, which has just checked the disk. 1) / 2 => + 1) / 2 // half of them,
+// rounded up
 func (c *Census) UseDisks(set DiskSet) {
 	// The only om is needed for requests, but the copies of the metadata are the journals on the disks.
 	server := Service{Group: c.Metadata, Outage: "This store has only one server."}
@@ -61,7 +62,7 @@ func (c *Census) addDisk(d MemberDisk) (id string) {
 		s.Names = append(s.Names, d.ID)
 		s.Disks = append(s.Disks, Disk{Path: d.Path})
 		if !d.Works && s.Condition == Good {
-			s.Condition = Damaged // it is read-only or slow
+			s.Condition = Damaged // its datanode still answers, so the disk is only read-only or slow
 		} else if !d.Works {
 			s.Condition = Gone
 		}
