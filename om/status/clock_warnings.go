@@ -19,9 +19,10 @@ func clocks(f *Facts) *ompb.Problem {
 	return problems.ClocksDisagree.Of(append(f.wrongOMClocks(), f.wrongDatanodeClocks()...)...)
 }
 
+// wrongOMClocks describes each om whose clock is wrong. f.Clock is about the leader, and is listed only once.
 func (f *Facts) wrongOMClocks() (wrong []string) {
 	if f.Unconfirmed {
-		return nil // see unconfirmedDate
+		return nil // no other clock confirms the date, which unconfirmedDate reports as a problem of its own
 	}
 	if f.Clock != "" {
 		wrong = append(wrong, f.Clock)

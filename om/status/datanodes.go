@@ -70,9 +70,10 @@ func (f *Facts) lastHeartbeat(n fleet.Status) string {
 	return "last heartbeat " + f.relative(n.Seen)
 }
 
+// deadDatanodes reports the datanodes that are down, each with the time of its last heartbeat.
 func deadDatanodes(f *Facts) *ompb.Problem {
 	down := f.found(problems.DatanodesDown)
-	down.First = f.scaleUp()
+	down.First = f.scaleUp() // the first advice, if Docker Compose runs the datanodes
 	for _, n := range f.Datanodes {
 		if f.isDown(n) {
 			down.Add(n.Node.GetHost(), nameOf(n)+", "+f.lastHeartbeat(n))

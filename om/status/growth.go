@@ -28,8 +28,8 @@ type sample struct {
 	used uint64
 }
 
-// Add adds a measurement of the used bytes, unless the last one is recent. When there are too many
-// measurements, Add removes every second one, and from then on it keeps half as many.
+// Add adds a measurement of the used bytes, unless the last one is more recent than g.step. It drops those older than
+// growthMax. When there are too many, it removes every second one and doubles g.step.
 func (g *Growth) Add(now time.Time, used uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -84,11 +84,12 @@ func (g *Growth) Rate() float64 {
 	first := g.samples[from]
 	last := g.samples[len(g.samples)-1]
 	period := last.at.Sub(first.at)
-	step, took := largestRise(g.samples[from:], period/7)
-	if growthWait+period < growthMin || last.used <= first.used+step {
+	steepestRise, took := largestRise(g.samples[from:], period/7)
+	// growthWait+period is the whole time of observation, including the samples that were skipped.
+	if growthWait+period < growthMin || last.used <= first.used+steepestRise {
 		return 0
 	}
-	return float64(last.used-first.used-step) / (period - took).Seconds()
+	return float64(last.used-first.used-steepestRise) / (period - took).Seconds()
 }
 
 // largestRise returns by how many bytes the use has grown at most within a time, and how long that growth took.

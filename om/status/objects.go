@@ -47,15 +47,16 @@ func (f *Facts) namesLostData() bool {
 	return len(f.MissingPast) > 0 && f.allWork()
 }
 
+// unreadableContainers reports the containers that cannot be read, unless another problem already names the objects.
 func unreadableContainers(f *Facts) *ompb.Problem {
 	if f.namesLostData() {
 		return nil
 	}
 	found := problems.Found{Kind: problems.ContainersUnreadable, First: f.bringBack()}
-	if f.Judged {
+	if f.Judged { // enough datanodes have reported for the replication manager's counts
 		found.Count = f.Containers[string(evaluation.Missing)] + f.Containers[string(evaluation.Unhealthy)]
 	}
-	// The census does not wait until datanodes are dead, as the replication manager does.
+	// The replication manager counts a loss only once the datanodes are dead. The census (f.Safety) sees it sooner.
 	found.Count = max(found.Count, f.Safety.GetUnreadableContainers())
 	if f.allWork() {
 		found.Then = `The store repairs what it can, and "ozone admin check" names the objects that are damaged. ` +
@@ -89,11 +90,12 @@ func writable(f *Facts) *ompb.Problem {
 	lacksOnlySpace := usable+full >= f.Replicas
 	seemsWritable := hasAllCopies || hasEnoughCopies
 
-	found := f.found(problems.SafeMode)
+	found := f.found(problems.SafeMode) // uploads fail for lack of datanodes, unless a case below knows better
 	found.Detail = fmt.Sprintf("Each object should get %s, and %s can accept data.",
 		english.Plural(f.Replicas, "copy", "copies"), plural(usable, f.holder()))
 	switch {
-	case seemsWritable && f.Refusal != nil: // the datanodes may be on one machine, or too few for the parity
+	case seemsWritable && f.Refusal != nil:
+		// The allocator refuses all the same: the datanodes may be on one machine, or too few for the parity.
 		found.Detail = fmt.Sprintf("Uploads fail: %s.", ozerr.ToProto(f.Refusal).GetMessage())
 		if errors.Is(f.Refusal, ozerr.DiskFull) {
 			return f.storeFull(fullDisks, found.Detail)
@@ -149,11 +151,11 @@ func shardsWithoutSpare(f *Facts) *ompb.Problem {
 func exposedShards(f *Facts) *ompb.Problem {
 	n := f.Encoding.GetExposed()
 	if f.OfMachines && f.canSpread() {
-		// These survive the loss of one machine, but an operator who waits for the status before the next step
-		// expects the redundancy that the machines allow.
+		// Mis-replicated containers count too, although they may survive the loss of one machine. An operator who waits
+		// for a good status before the next step expects all the redundancy that the machines allow.
 		n = max(n, f.Containers[string(evaluation.MisReplicated)])
 	}
-	if !f.Judged || n == 0 {
+	if !f.Judged || n == 0 { // Judged: enough datanodes have reported
 		return nil
 	}
 	e := f.Encoding

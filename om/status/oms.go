@@ -33,10 +33,13 @@ func (f *Facts) majority() string {
 	return fmt.Sprintf("The cluster stops if fewer than %d of %d metadata servers run.", f.members()/2+1, f.members())
 }
 
+// unreachableOMs reports the oms that do not answer, or have not joined the group.
 func unreachableOMs(f *Facts) *ompb.Problem {
 	down := problems.Found{Kind: problems.OMsDown, Detail: f.majority()}
 	for _, m := range f.OMs {
-		// Only "ozone server" starts an om together with the datanodes of its machine, so that one remedy serves both.
+		// A problem of the same host can be shown as the cause of this one. That is right only with "ozone server",
+		// which starts an om together with the datanodes of its machine. Otherwise the om gets a host that matches no
+		// other.
 		host := "om " + m.ID
 		name := m.ID
 		if f.OfMachines {
@@ -84,8 +87,8 @@ func forgottenOMs(f *Facts) *ompb.Problem {
 func metadataCopies(f *Facts) *ompb.Problem {
 	var lacking []string
 	alive := 0
-	late := 0
-	small := 0
+	outdated := 0
+	tooSmall := 0
 	for _, n := range f.Datanodes {
 		if n.Health == fleet.Dead || f.OutOf[n.ID] {
 			continue
@@ -94,7 +97,7 @@ func metadataCopies(f *Facts) *ompb.Problem {
 		name := fmt.Sprintf("%s (%s)", n.Node.GetHost(), n.ID)
 		switch {
 		case isTooSmallForBackups(n):
-			small++
+			tooSmall++
 			lacking = append(lacking, fmt.Sprintf("%s: no disk has %s free, even when empty", name,
 				humanize.IBytes(ombackup.MinFree)))
 		case !n.HasDisk(0):
@@ -102,21 +105,22 @@ func metadataCopies(f *Facts) *ompb.Problem {
 		case !n.HasDisk(ombackup.MinFree):
 			lacking = append(lacking, fmt.Sprintf("%s: no disk has %s free", name, humanize.IBytes(ombackup.MinFree)))
 		case n.OldBackup > 0:
-			late++
+			outdated++
 			lacking = append(lacking, fmt.Sprintf("%s: its copy is %s old", name, n.OldBackup.Round(time.Second)))
 		}
 	}
 	want := min(alive, f.Backups)
-	// A datanode without space leaves its duty to another one. One with an old copy keeps the duty, and fails at it.
-	withoutSpace := len(lacking) - late
+	// A datanode without space is passed over, and another one keeps the backup instead. A datanode with an outdated
+	// copy is not replaced, so each of those is one backup less.
+	withoutSpace := len(lacking) - outdated
 	keepers := min(alive-withoutSpace, want)
-	have := keepers - late
+	have := keepers - outdated
 	if have >= want {
 		return nil
 	}
 	found := problems.Found{Kind: problems.TooFewMetadataBackups, Items: lacking}
 	found.Detail = fmt.Sprintf("%s should have one, and only %d do.", plural(want, "datanode"), have)
-	if alive-small < want {
+	if alive-tooSmall < want {
 		found.First = fmt.Sprintf("Enlarge the disks that are too small to at least %s.",
 			humanize.IBytes(2*ombackup.MinFree))
 	}

@@ -18,7 +18,7 @@ func OutOfService(f *Facts) []*ompb.Note {
 			continue
 		case f.Left[n.ID] && !f.DisksNamed: // a server with several disks lists its removed disks itself
 			decommissioned = append(decommissioned, n)
-		case f.OutOf[n.ID] && !f.Leaving[n.ID]:
+		case f.OutOf[n.ID] && !f.Leaving[n.ID]: // out of service, but expected back
 			inMaintenance = append(inMaintenance, n)
 		}
 	}
@@ -26,8 +26,9 @@ func OutOfService(f *Facts) []*ompb.Note {
 		recommissionNote("datanodes-in-maintenance", "In maintenance", inMaintenance)...)
 }
 
-// recommissionNote returns one note, or none without datanodes. Its command has ids, because a host would also stand
-// for the disks that were removed from it.
+// recommissionNote returns a note that says how to bring the nodes back into service, or nil if there are no nodes. The
+// command in the note names the nodes by id, because a host name would also stand for the disks that were removed from
+// that host.
 func recommissionNote(kind, state string, nodes []fleet.Status) []*ompb.Note {
 	if len(nodes) == 0 {
 		return nil

@@ -7,6 +7,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
+// restoring reports a restore that is still reading from the backup, or cannot read it.
 func restoring(f *Facts) *ompb.Problem {
 	b := f.Backup
 	switch {
@@ -15,7 +16,7 @@ func restoring(f *Facts) *ompb.Problem {
 	case b.Trouble != "":
 		return problems.BackupUnreadable.Of(b.Trouble)
 	case b.Trial && b.Restore.GetPaused():
-		return nil // see paused
+		return nil // a trial copies nothing, and the function paused reports it
 	default:
 		return problems.Found{Kind: problems.Restoring}.Problem()
 	}

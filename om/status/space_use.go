@@ -61,6 +61,7 @@ func (s Space) use() *ompb.SpaceUse {
 		Metadata: s.OMs + s.Datanodes.Metadata,
 		Largest:  s.largest(everything),
 	}
+	// The live bytes that are left over after objects, history and uploads count as dead too.
 	use.Dead = s.Datanodes.Dead + s.Datanodes.Live - min(s.Datanodes.Live, use.Objects+use.History+use.Uploads)
 	return use
 }
@@ -72,30 +73,32 @@ type remedy struct {
 	action string
 }
 
-// remedies returns the parts that are worth freeing, the largest first. Only with named do the actions name buckets.
-func (s Space) remedies(deletionsStopped, named bool) []remedy {
+// remedies returns the kinds of used space that are worth freeing, the largest first. Each action continues a sentence
+// such as "Unfinished uploads take 5 GiB". With nameBuckets, it names the bucket that has the most.
+func (s Space) remedies(deletionsStopped, nameBuckets bool) []remedy {
 	use := s.use()
-	withUploads := ""
-	withHistory := "/s3v/BUCKET"
-	if named && len(s.Buckets) > 0 {
-		withUploads = ", most of all in " + s.largest((*ompb.BucketSpace).GetUploads)[0].Path
+	whereUploads := ""
+	purgeArguments := "/s3v/BUCKET"
+	if nameBuckets && len(s.Buckets) > 0 {
+		whereUploads = ", most of all in " + s.largest((*ompb.BucketSpace).GetUploads)[0].Path
 		b := s.largest((*ompb.BucketSpace).GetHistory)[0]
-		withHistory = b.Path
+		purgeArguments = b.Path
 		if b.Deleted {
-			withHistory += " --deleted"
+			purgeArguments += " --deleted"
 		}
 	}
-	dead := ": the store frees them by itself, within minutes after a deletion and within days after a failed write."
+	deadAction := ": the store frees them by itself, within minutes after a deletion " +
+		"and within days after a failed write."
 	if deletionsStopped {
-		dead = `: a failed check holds them back, see "ozone admin check --resume-deletions".`
+		deadAction = `: a failed check holds them back, see "ozone admin check --resume-deletions".`
 	}
 	all := []remedy{
 		{use.Uploads, "Unfinished uploads",
-			withUploads + `: "ozone mc rm --incomplete --recursive --force ALIAS/BUCKET" aborts them.`},
+			whereUploads + `: "ozone mc rm --incomplete --recursive --force ALIAS/BUCKET" aborts them.`},
 		{use.History, "Deleted and overwritten objects",
-			`: if no undo needs them, "ozone sh bucket purge-history ` + withHistory + `" erases them. ` +
+			`: if no undo needs them, "ozone sh bucket purge-history ` + purgeArguments + `" erases them. ` +
 				"Those in snapshots stay until the snapshots are deleted."},
-		{use.Dead, "Dead bytes", dead},
+		{use.Dead, "Dead bytes", deadAction},
 	}
 	slices.SortStableFunc(all, func(a, b remedy) int { return cmp.Compare(b.bytes, a.bytes) })
 	least := uint64(worthFreeing * float64(s.Datanodes.Live+s.Datanodes.Dead))
@@ -124,13 +127,14 @@ func (s Space) adviceForVersions() string {
 		`"ozone mc rm --recursive --force --versions --non-current ALIAS/BUCKET" deletes all of them.`
 }
 
-// withRemedies completes a lack of space with what would free some in this store.
+// withRemedies returns a problem about a lack of space, with advice on what would free some in this store.
 func (f *Facts) withRemedies(found problems.Found) *ompb.Problem {
-	if f.SpaceTaken && f.Past > 0 {
+	if f.SpaceTaken && f.Past > 0 { // Past is the size of the history
 		found.First += "Another program has just taken space on the disks: remove its files. " +
 			"History is evicted only if that shortage lasts for 15 minutes. "
 	}
-	for _, r := range f.Space.remedies(f.Check.GetLast().GetDeletionsStopped(), true) {
+	const nameBuckets = true
+	for _, r := range f.Space.remedies(f.Check.GetLast().GetDeletionsStopped(), nameBuckets) {
 		found.First += fmt.Sprintf("%s take %s%s ", r.part, humanize.IBytes(r.bytes), r.action)
 	}
 	found.Then = f.moreDisks() + f.Space.adviceForVersions()

@@ -103,11 +103,14 @@ func Assess(f *Facts) *ompb.ClusterStatus {
 		}
 	}
 	s.CapacityBytes, s.FreeBytes = f.diskSpace()
+	// Stored includes unfinished uploads, which are not objects yet.
 	s.ObjectBytes = f.Stored - min(f.Stored, f.Space.total((*ompb.BucketSpace).GetUploads))
 	s.RoomBytes = f.Usable.Free
 	s.RoomWhenEmptyBytes = f.Usable.Capacity
 	s.FullNs = f.fullAt()
-	if f.Unused != nil { // everything else would be judged without the datanodes
+	// If the datanodes do not follow this metadata, that is the only problem to report. All others would be judged
+	// without the datanodes.
+	if f.Unused != nil {
 		s.Problems = []*ompb.Problem{unadoptedDatanodes(f)}
 		s.Safety = safety.Unknown()
 		return s

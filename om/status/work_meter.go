@@ -32,7 +32,8 @@ type reading struct {
 	done uint64
 }
 
-// Measure sets Rate or StalledNs of the work that does not wait, and forgets all other work.
+// Measure records the progress of each work that is not waiting, and sets its Rate, or StalledNs if it has made no
+// progress for rateWindow. The readings of work that waits or has ended are dropped.
 func (m *Meter) Measure(now time.Time, all []*ompb.Work) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -43,6 +44,8 @@ func (m *Meter) Measure(now time.Time, all []*ompb.Work) {
 		}
 		latest := reading{now, w.Done}
 		s := m.series[w.Key()]
+		// s.advanced is the reading at which the work last made progress. Less than that means that it has started
+		// over.
 		if isNew := s == nil || w.Done < s.advanced.done; isNew {
 			s = &series{readings: []reading{latest}, advanced: latest}
 		}
@@ -61,11 +64,12 @@ func (m *Meter) Measure(now time.Time, all []*ompb.Work) {
 // add records a reading, at most one in readingEvery, and drops those that are not needed to cover rateWindow.
 func (s *series) add(r reading) {
 	if r.done > s.advanced.done {
-		s.advanced = r
+		s.advanced = r // the latest reading that shows progress
 	}
 	if r.at.Sub(s.readings[len(s.readings)-1].at) >= readingEvery {
 		s.readings = append(s.readings, r)
 	}
+	// The oldest reading can go once the second one is old enough to span the window.
 	for len(s.readings) > 1 && r.at.Sub(s.readings[1].at) >= rateWindow {
 		s.readings = s.readings[1:]
 	}
