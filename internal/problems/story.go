@@ -46,12 +46,12 @@ type episode struct {
 
 // tell logs the problems that have begun, changed or ended. It reports whether a problem is still too young to be
 // logged, so that the caller looks again soon. safety says which losses the store survives now.
-func (s *story) tell(now time.Time, present []*ompb.Problem, safety string) (hasNews bool) {
+func (s *story) tell(now time.Time, present []*ompb.Problem, safety string) (hasUnlogged bool) {
 	for _, p := range present {
-		e := s.episodeOf(p, now)
+		e := s.episodeOf(p, now) // e.told is the problem as it was last logged, and nil before its first line
 		switch {
 		case e.told == nil && now.Sub(e.began) < beginsAfter:
-			hasNews = true
+			hasUnlogged = true
 		case e.told == nil:
 			s.describe(e, now, safety).Time("since", e.began).Msg("problem began: " + p.Title)
 		case e.isChangeDue(now):
@@ -59,7 +59,9 @@ func (s *story) tell(now time.Time, present []*ompb.Problem, safety string) (has
 			s.describe(e, now, safety).Msg("problem changed: " + p.Title)
 		}
 	}
-	var going, ended []*episode
+	// A problem counts as ended only after an absence of endsAfter, so that one that comes and goes does not fill the
+	// log.
+	var ongoing, ended []*episode
 	for _, e := range s.episodes {
 		isPresent := slices.Contains(present, e.latest)
 		if !isPresent && e.gone.IsZero() {
@@ -68,16 +70,17 @@ func (s *story) tell(now time.Time, present []*ompb.Problem, safety string) (has
 		switch {
 		case !isPresent && e.told == nil: // it was too short for the log
 		case isPresent || now.Sub(e.gone) < endsAfter:
-			going = append(going, e)
+			ongoing = append(ongoing, e)
 		default:
 			ended = append(ended, e)
 		}
 	}
-	s.episodes = going
+	s.episodes = ongoing
 	for _, e := range ended {
-		s.tellEnd(e, len(present) == 0, safety)
+		isHealthy := len(present) == 0
+		s.tellEnd(e, isHealthy, safety)
 	}
-	return hasNews
+	return hasUnlogged
 }
 
 // episodeOf records that a problem is present.
@@ -129,6 +132,8 @@ func (s *story) describe(e *episode, now time.Time, safety string) *zerolog.Even
 	return entry.Str("meaning", p.Meaning).Str("advice", p.Action).Str("safety", safety)
 }
 
+// tellEnd logs the end of a problem, with how long it has lasted and how often it came back meanwhile. isHealthy says
+// that no problem is left, and safety says which losses the store survives now.
 func (s *story) tellEnd(e *episode, isHealthy bool, safety string) {
 	entry := withItems(s.log.Warn(), e.told).Time("at", e.gone).
 		Str("lasted", e.gone.Sub(e.began).Round(time.Second).String())

@@ -18,19 +18,21 @@ type workEpisode struct {
 }
 
 // tellWork logs the long work that has begun or ended. It reports whether some work is still too young to be logged.
-func (s *story) tellWork(now time.Time, present []*ompb.Work, safety string) (hasNews bool) {
+// safety says which losses the store survives now.
+func (s *story) tellWork(now time.Time, present []*ompb.Work, safety string) (hasUnlogged bool) {
 	for _, w := range present {
 		switch e := s.workEpisodeOf(w, now); {
 		case e.isTold: // its beginning is in the log already
 		case now.Sub(e.began) < beginsAfter:
-			hasNews = true
+			hasUnlogged = true
 		default:
 			e.isTold = true
 			s.log.Warn().Str("work", w.Kind).Time("since", e.began).Str("progress", w.Summary()).
 				Msg("work began: " + w.Title())
 		}
 	}
-	var going []*workEpisode
+	// Work counts as ended only after an absence of endsAfter, so that work that comes and goes does not fill the log.
+	var ongoing []*workEpisode
 	for _, e := range s.work {
 		isPresent := slices.Contains(present, e.latest)
 		if !isPresent && e.gone.IsZero() {
@@ -39,7 +41,7 @@ func (s *story) tellWork(now time.Time, present []*ompb.Work, safety string) (ha
 		switch {
 		case !isPresent && !e.isTold: // it was too short for the log
 		case isPresent || now.Sub(e.gone) < endsAfter:
-			going = append(going, e)
+			ongoing = append(ongoing, e)
 		default:
 			s.log.Warn().Str("work", e.latest.Kind).Time("at", e.gone).
 				Str("lasted", e.gone.Sub(e.began).Round(time.Second).String()).Str("safety", safety).
@@ -47,8 +49,8 @@ func (s *story) tellWork(now time.Time, present []*ompb.Work, safety string) (ha
 				Msg("work ended: " + e.latest.Title())
 		}
 	}
-	s.work = going
-	return hasNews
+	s.work = ongoing
+	return hasUnlogged
 }
 
 // workEpisodeOf records that some work is present.

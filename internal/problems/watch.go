@@ -33,7 +33,8 @@ type Watch struct {
 // NewWatch returns a Watch that has seen no status yet.
 func NewWatch(log zerolog.Logger) *Watch { return &Watch{story: story{log: log}} }
 
-// Run looks at the status regularly until ctx ends. A status that cannot be had is a problem like StatusUnknown.
+// Run calls look regularly until ctx ends, and logs the changes of the status. If look cannot get the status, it must
+// return one with a problem such as StatusUnknown.
 func (w *Watch) Run(ctx context.Context, look func(context.Context) *ompb.ClusterStatus) {
 	for pause := beginsAfter; ticks.Sleep(ctx, pause); {
 		limited, cancel := context.WithTimeout(ctx, lookTimeout)
@@ -43,30 +44,32 @@ func (w *Watch) Run(ctx context.Context, look func(context.Context) *ompb.Cluste
 			return
 		}
 		pause = lookEvery + time.Duration(status.Datanodes)*pausePerDatanode
+		// A new problem is logged once it has lasted for beginsAfter, so the next look comes then.
 		if hasNews := w.Observe(status); hasNews {
 			pause = beginsAfter
 		}
 	}
 }
 
-// Observe takes note of a status, and reports whether it has something new that a further look must confirm. Servers
-// also pass each status that a person gets, so that the metric never knows less than that person.
+// Observe updates the log and the metric of problems from a status. It reports whether a problem or some work is too
+// young to be logged, so that the caller looks again soon. Servers also pass each status that a person gets, so that
+// the metric never knows less than that person.
 func (w *Watch) Observe(status *ompb.ClusterStatus) (hasNews bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	now := slices.Clone(status.Problems)
+	current := slices.Clone(status.Problems)
 	// A status without a leader, for example, cannot list the other problems. They have not ended, so they are kept.
-	isPartial := slices.ContainsFunc(now, hidesOthers)
+	isPartial := slices.ContainsFunc(current, hidesOthers)
 	for _, earlier := range w.present {
 		mayGoOn := isPartial && !hidesOthers(earlier)
-		if mayGoOn && find(now, Kind(earlier.Kind)) == nil {
-			now = append(now, earlier)
+		if mayGoOn && find(current, Kind(earlier.Kind)) == nil {
+			current = append(current, earlier)
 		}
 	}
-	w.present = Arrange(now...)
+	w.present = Arrange(current...)
 	safety := status.Safety.GetSummary()
 	hasNews = w.story.tell(time.Now(), w.present, safety)
-	if isPartial { // it lacks the work too
+	if isPartial { // such a status lists no work either, which must not be logged as ended
 		return hasNews
 	}
 	hasNewWork := w.story.tellWork(time.Now(), status.Work, safety)
