@@ -116,8 +116,8 @@ func (d Disk) FreeAt(level Level) uint64 {
 	urgent := datanode - datanode/4 // urgent work may use a quarter of the datanode's reserve
 	switch level {
 	case BackfillFull:
-		// Background work leaves 15% of the disk to uploads and the undo window.
-		// On a disk that other programs have filled, as much space as the store uses there is enough.
+		// Background work stops 15% of the disk before uploads do, to leave space for them and for the undo window.
+		// That margin is at most what the store itself uses, which matters on a disk that other programs have filled.
 		return d.FreeAt(Full) + min(d.Capacity/100*15, d.Used)
 	case Full:
 		const smallestMargin = 8 << 20 // for a few chunks of each running upload
@@ -127,12 +127,14 @@ func (d Disk) FreeAt(level Level) uint64 {
 	case UrgentFull:
 		return urgent
 	case CompactionFull:
-		// A quarter of the reserve stays for the datanode's own checkpoints, even if om needs nothing.
+		// A compaction may go further than urgent work, but leaves what om needs to take changes. Even if om needs
+		// nothing, a quarter of the reserve stays for the datanode's own checkpoints.
 		return min(max(d.MetadataResumesAt(), datanode/4), urgent)
 	case MetadataFull:
 		return metadata
 	case LockReleaseFull:
-		return metadata - metadata/4 // the next quarter is for the undo that follows the release
+		// The release of a lock may use the first quarter of om's reserve. The second is for the undo that follows it.
+		return metadata - metadata/4
 	case Critical:
 		return metadata / 2 // the last half is for om's log, and for requests that free space
 	}
