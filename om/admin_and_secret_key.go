@@ -22,7 +22,8 @@ const secretKeyName = "secret.key"
 // keys were lost. A path is "" if its file already existed or its key has been verified.
 type newKeyFiles struct{ admin, secret string }
 
-// openKeyFiles reads or creates the admin key and the secret key of secure mode.
+// openKeyFiles reads or creates the admin key and the secret key of secure mode. In any mode, it notes the content of
+// the SSE key file, so that scrubFiles can detect damage later.
 func (s *Server) openKeyFiles() error {
 	err := s.rememberKeyFile(s.cfg.SSEKeyFile)
 	if err != nil || !s.cfg.Secure {
@@ -33,7 +34,8 @@ func (s *Server) openKeyFiles() error {
 		return fmt.Errorf("om: admin key: %w", err)
 	}
 	if len(s.cfg.Peers) > 1 {
-		// Peers connect only with the admin key of the cluster, so an election proves that the key is right.
+		// newKeyFiles lists generated keys that have yet to be verified, because they may stand in for lost ones. In a
+		// group, the admin key needs no such test: peers connect only with the right key, so an election proves it.
 		s.newKeyFiles.admin = ""
 	}
 	keys, err := s.secretKeys()
@@ -41,6 +43,7 @@ func (s *Server) openKeyFiles() error {
 		return fmt.Errorf("om: secret key: %w", err)
 	}
 	s.secret = slices.Concat(keys...)
+	// The first key encrypts. The others only decrypt.
 	s.secrets.Sealer, err = secrets.NewSealer(keys[0], keys[1:]...)
 	return err
 }
@@ -84,7 +87,7 @@ func (s *Server) checkKeyFiles() error {
 		}
 		missing := s.secrets.Sealer.MissingSecretKey(tx, s.cfg.LostSecretKeys)
 		if missing == "" {
-			s.newKeyFiles = newKeyFiles{}
+			s.newKeyFiles = newKeyFiles{} // the keys are right, so their files must never be removed
 			return tx.Err()
 		}
 		file := cmp.Or(s.cfg.SecretKeyFile, filepath.Join(s.cfg.Dir, secretKeyName))

@@ -52,12 +52,12 @@ func (s *Server) adoptDatanodes(ctx context.Context, t *leaderState, op *ompb.Ad
 	if err := s.checkNoNewerBackup(candidates); err != nil && !op.DiscardNewer {
 		return nil, err
 	}
-	if len(candidates) == 0 && !s.followed.Load() {
+	if len(candidates) == 0 && !s.followed.Load() { // no datanode is to be adopted, and none follows already
 		if !op.WithoutDatanodes {
 			return nil, ozerr.New(ozerr.InvalidRequest, "no datanode reports to %s: start the datanodes, and check "+
 				"the network. To serve without any, as in a test of a backup, add --without-datanodes", s.cfg.ID)
 		}
-		s.released.Store(true)
+		s.released.Store(true) // lets this om serve without datanodes
 		return &ompb.Response{Result: &ompb.Response_Adoption{Adoption: &ompb.Adoption{}}}, nil
 	}
 	result := s.inviteAndWait(ctx, t, candidates)
@@ -66,10 +66,10 @@ func (s *Server) adoptDatanodes(ctx context.Context, t *leaderState, op *ompb.Ad
 }
 
 // inviteAndWait lets the candidates switch to this om with their next heartbeat, and reports which have done so within
-// adoptionLimit.
+// adoptionLimit. Registered datanodes that do not follow this om afterwards are listed as Absent.
 func (s *Server) inviteAndWait(ctx context.Context, t *leaderState, candidates []*dnpb.Heartbeat) *ompb.Adoption {
 	s.foreign.invite(candidates)
-	defer s.foreign.invite(nil)
+	defer s.foreign.invite(nil) // withdraws the invitation
 	result := &ompb.Adoption{}
 	waiting, cancel := context.WithTimeout(ctx, adoptionLimit)
 	defer cancel()
@@ -101,7 +101,7 @@ func (s *Server) checkAdoptable(hb *dnpb.Heartbeat) error {
 	// An answer from before this om's start does not show that the other leader still runs.
 	recently := min(s.cfg.Placement.StaleAfter, time.Since(s.opened)-time.Second)
 	switch {
-	case hb.Recovery > s.node.Identity().Recovery:
+	case hb.Recovery > s.node.Identity().Recovery: // the datanode follows a later recovery, so this om must exit
 		return s.supersede(hb)
 	case sinceLeader > 0 && sinceLeader < recently:
 		return ozerr.New(ozerr.InvalidRequest,

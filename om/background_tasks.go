@@ -142,12 +142,15 @@ func (s *Server) oldestFreed() time.Duration {
 	}
 	age, _ := raftnode.Read(s.node, func(tx *table.Txn) time.Duration { // 0 after an error
 		for _, row := range table.Deleted.Scan(tx, nil, nil) {
-			if !state.UseOf(tx, row.Id).InUse() { // the status names the others as contradictions
+			// The oldest row comes first. A block that is still in use is never deleted, so it is skipped here; the
+			// status reports it as a contradiction.
+			if !state.UseOf(tx, row.Id).InUse() {
 				return time.Since(time.Unix(0, row.DeletedNs)) - s.cfg.Blocks.DeleteGrace
 			}
 		}
 		return 0
 	})
+	// Lag is how far this om's clock may be ahead.
 	return min(age-s.member.Clocks.Lag(), time.Since(t.since))
 }
 

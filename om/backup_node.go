@@ -72,13 +72,16 @@ func (s *Server) answerBackupState(ctx context.Context, t *leaderState,
 	return state, err
 }
 
-// backupState returns the state of the backup and of a restore, and takes the offer of a gateway.
+// backupState returns the state of the backup and of a restore. It ends a restore that is complete. A gateway that sets
+// req.Address offers to serve the blocks of the backup there.
 func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetBackupState) (*ompb.BackupState, error) {
 	b := &t.backup
 	if err := b.mu.LockContext(ctx); err != nil {
 		return nil, ozerr.Ended(ctx, "waiting for the state of the restore")
 	}
 	defer b.mu.Unlock()
+	// During a restore, the backup is registered as if it were a datanode. In a trial that node is in maintenance, so
+	// that its containers are not copied to the disks.
 	node := t.nodes.Get(ompb.BackupNode)
 	out := &ompb.BackupState{Cluster: t.identity.Cluster, Recovery: t.identity.Recovery, Restoring: node != nil,
 		Trial: node.State() == ompb.InMaintenance, KeptNs: int64(s.cfg.Blocks.DeleteGrace)}
@@ -86,6 +89,7 @@ func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetB
 	if req.WantSecretKey {
 		out.SecretKey = s.secret
 	}
+	// b.reports lists the containers that are only in the backup. The list is renewed every few seconds.
 	recount := out.Restoring && time.Since(b.counted) > backupReports
 	err := s.node.View(func(tx *table.Txn) error {
 		out.PurgedNs = table.Backup.Get(tx, nil).GetPurgedNs()
@@ -128,6 +132,7 @@ func (s *Server) continueRestore(ctx context.Context, t *leaderState, req *ompb.
 			t.repair.RunSoon()
 		}
 	}
+	// An offer clears the last error, and a gateway that cannot serve sets it. A mere query leaves it as it is.
 	if req.Address != "" || req.Error != "" {
 		b.trouble = req.Error
 	}
@@ -135,7 +140,7 @@ func (s *Server) continueRestore(ctx context.Context, t *leaderState, req *ompb.
 	if time.Since(b.heard) > backupSilence {
 		out.Trouble = cmp.Or(b.trouble, noGateway)
 	}
-	for _, r := range b.reports {
+	for _, r := range b.reports { // the containers that are only in the backup
 		out.BytesLeft += r.UsedBytes
 	}
 	return err
@@ -157,7 +162,8 @@ func (s *Server) describeBackup(t *leaderState) safety.Server {
 }
 
 // noteInquiry stores q if it is a new question or the answer to the current question, and returns the
-// current inquiry. q may be nil.
+// current inquiry. q may be nil. An inquiry asks the gateways of a restored store whether the original store still
+// writes to the backup; om only passes it on.
 func (b *backupNode) noteInquiry(q *ompb.OriginalInquiry) *ompb.OriginalInquiry {
 	if q == nil {
 		return b.inquiry
@@ -174,8 +180,9 @@ func (b *backupNode) noteInquiry(q *ompb.OriginalInquiry) *ompb.OriginalInquiry 
 // describeMissing tells a gateway whether blocks are missing, so that it serves the backup. If the gateway does so
 // already, at address, the blocks are looked for there.
 func (t *leaderState) describeMissing(out *ompb.BackupState, address string) error {
+	// checking: further missing blocks may yet be found. fetching: a running check still reads from the backup.
 	checking, fetching, err := t.repair.Checking()
-	out.Checking = checking && out.Restore != nil
+	out.Checking = checking && out.Restore != nil // of interest only after a restore
 	out.Lacking = fetching
 	if err != nil || !t.repair.LacksBlocks() {
 		return err

@@ -116,7 +116,8 @@ func (s *Server) takeCensus(ctx context.Context, t *leaderState,
 			c.Servers[i] = s.probeDatanode(ctx, n.Node, &dnpb.ProbeRequest{Node: n.Node.Id, Term: t.term, Write: write})
 		})
 	}
-	oms, logged, err := s.probeOMs(ctx, t, write)
+	// testIndex is the log index of the test write, which every om with a working disk has applied.
+	oms, testIndex, err := s.probeOMs(ctx, t, write)
 	asking.Wait()
 	if err != nil {
 		return nil, nil, err
@@ -131,12 +132,13 @@ func (s *Server) takeCensus(ctx context.Context, t *leaderState,
 	for _, n := range c.Servers {
 		fresh[n.ID] = n.Condition == safety.Good
 	}
+	// LeastReplicas(3) is how many of three replicas have acknowledged each block at least.
 	if c.Data, err = t.repair.Copies(fresh, s.cfg.Blocks.LeastReplicas(3)); err != nil {
 		return nil, nil, err
 	}
 	c.Services = append(c.Services, s.writeService(t, c.Servers), leaderService(oms))
-	s.countOMs(c, oms, t.term, logged)
-	if s.cfg.DiskSet != nil {
+	s.countOMs(c, oms, t.term, testIndex)
+	if s.cfg.DiskSet != nil { // the store is one server with several disks
 		set, err := s.cfg.DiskSet()
 		if err != nil {
 			return nil, nil, err
@@ -170,7 +172,7 @@ func (s *Server) probeOMs(ctx context.Context, t *leaderState,
 // its last heartbeat may be from just before it was stopped.
 func (s *Server) probeDatanode(ctx context.Context, n *commonpb.Node, req *dnpb.ProbeRequest) safety.Server {
 	st := s.view.Status(n.Id)
-	host, _, _ := net.SplitHostPort(n.Address) // "" is no name
+	host, _, _ := net.SplitHostPort(n.Address) // after an error, host is "", which matches no name
 	server := safety.Server{ID: n.Id, Kind: safety.Datanode, Title: fmt.Sprintf("datanode %s (%s)", n.Host, n.Id),
 		Names: []string{n.Id, n.Host, n.Address, host}, Machine: fleet.DomainOf(n).Machine, Rack: knownRack(n)}
 	// Just after om's start, a running datanode looks stale until its first heartbeat.
@@ -183,7 +185,7 @@ func (s *Server) probeDatanode(ctx context.Context, n *commonpb.Node, req *dnpb.
 		}
 		st = s.view.Status(n.Id) // the probe has brought a new heartbeat
 	}
-	server.BootID = st.Machine
+	server.BootID = st.Machine // the view identifies a machine by its boot id
 	for _, d := range st.Disks {
 		server.Disks = append(server.Disks, safety.Disk{Path: d.Path, Device: d.Device})
 	}
@@ -219,7 +221,8 @@ func (s *Server) leastReplicas() int {
 	return 1 // a mirror
 }
 
-// writeService returns the datanodes that take new blocks.
+// writeService describes for a census what uploads need: how many datanodes, which ones take new blocks, and which ones
+// work but are full.
 func (s *Server) writeService(t *leaderState, datanodes []safety.Server) safety.Service {
 	replicas := safety.Group{Need: s.leastReplicas(), Wanted: t.blocks.NodesPerWrite()}
 	service := safety.Service{Group: replicas, Outage: "Too few disks could take new objects, so uploads would fail."}
@@ -248,12 +251,13 @@ func leaderService(oms []membership.Standing) safety.Service {
 }
 
 // countOMs adds the oms to a census. A committed entry may be on only a bare majority of the oms, so a
-// majority must survive.
-func (s *Server) countOMs(c *safety.Census, oms []membership.Standing, term, logged uint64) {
+// majority must survive. An om counts as good if it follows this leader in term, and has applied the log up to
+// testIndex.
+func (s *Server) countOMs(c *safety.Census, oms []membership.Standing, term, testIndex uint64) {
 	voters := 0
 	for _, m := range oms {
 		address := s.withAddress(m.Role).RPCAddress
-		host, _, _ := net.SplitHostPort(cmp.Or(address, m.RaftAddress)) // "" is no name
+		host, _, _ := net.SplitHostPort(cmp.Or(address, m.RaftAddress)) // after an error, "" matches no name
 		location := m.Info.GetPlace()
 		node := &commonpb.Node{Host: location.GetHostname(), Address: address}
 		s.racks.Locate(node)
@@ -263,12 +267,13 @@ func (s *Server) countOMs(c *safety.Census, oms []membership.Standing, term, log
 		if location != nil {
 			server.Disks = []safety.Disk{{Path: location.Directory, Device: location.Device}}
 		}
-		isUpToDate := keepsUp(m, term) && m.Info.Applied >= logged
+		isUpToDate := keepsUp(m, term) && m.Info.Applied >= testIndex
 		if m.ID == s.cfg.ID || isUpToDate {
 			server.Condition = safety.Good
 		}
 		if m.Voter {
 			voters++
+			// A copy never counts as better than its server, so Good is right even for an om that is behind.
 			c.Metadata.Copies = append(c.Metadata.Copies, safety.Copy{Server: server.ID, Condition: safety.Good})
 		}
 		c.Servers = append(c.Servers, server)

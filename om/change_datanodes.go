@@ -37,7 +37,7 @@ func (s *Server) proposeNodeState(ctx context.Context, req *ompb.Request) (resp 
 	}
 	err = t.nodes.ChangeStates(func() error {
 		resp, err = s.node.Propose(ctx, req)
-		// After an error, the change may be in the log anyway.
+		// The leader's registry is updated from the table, even after an error: the change may be in the log anyway.
 		_ = s.node.View(func(tx *table.Txn) error { // fails only when om shuts down
 			if n := table.Nodes.Get(tx, []byte(req.GetSetNodeState().Node)); n != nil {
 				t.nodes.Put(n)

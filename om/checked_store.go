@@ -84,6 +84,7 @@ func (c *checkedStore) BackupKeepers() (keepers []*commonpb.Node, err error) {
 	return keepers, err
 }
 
+// ScrubBackup makes a datanode verify its backup of the metadata.
 func (c *checkedStore) ScrubBackup(ctx context.Context, node *commonpb.Node) (*dnpb.ScrubBackupResponse, error) {
 	timeout := requestTimeout
 	resp := &dnpb.ScrubBackupResponse{}
@@ -92,19 +93,20 @@ func (c *checkedStore) ScrubBackup(ctx context.Context, node *commonpb.Node) (*d
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	req := &dnpb.ScrubBackupRequest{Node: node.Id, Token: c.token(0)}
+	req := &dnpb.ScrubBackupRequest{Node: node.Id, Token: c.token(0)} // the request is about no container
 	return resp, c.client(node).Call(ctx, "dn.ScrubBackup", req, resp)
 }
 
 func (c *checkedStore) Reported() []uint64 { return c.s.view.Held() }
 
+// AllHaveReported reports whether every datanode that may hold data is alive and has reported all its containers.
 func (c *checkedStore) AllHaveReported() bool {
 	for _, n := range c.t.nodes.All() {
 		id := n.Node.Id
 		if id == ompb.BackupNode || c.t.nodes.State(id) == ompb.Decommissioned {
 			continue
 		}
-		_, hasSentFullReport := c.s.view.Replica(id, 0) // the same for any container
+		_, hasSentFullReport := c.s.view.Replica(id, 0) // this result is about the node, so any container id will do
 		if !hasSentFullReport || c.s.view.Health(id) == fleet.Dead {
 			return false
 		}

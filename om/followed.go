@@ -26,11 +26,14 @@ type following struct {
 // decide returns the first row of the table in docs/reference/identity.md that applies. refusal says why om must not
 // serve clients, and is "" if it may.
 func (f following) decide() (row, refusal string) {
+	// A restored store yields to its original until an operator has resumed it and a datanode follows it.
 	isUnconfirmed := f.isTrial || !f.isFollowed
+	// No datanode has registered since the restore, and none with other metadata has reported.
 	isNewRestore := f.isAlone && f.ofOther == ""
+	// The datanodes of the original store may be running, and may not have had the time to report.
 	mayMissOriginal := !f.isOneServer && !f.hasListened
 	switch {
-	case f.ofOriginal != "" && isUnconfirmed:
+	case f.ofOriginal != "" && isUnconfirmed: // a datanode of the original has reported
 		return "original-alive", f.ofOriginal
 	case f.isFollowed:
 		return "followed", ""
@@ -49,13 +52,16 @@ func (f following) decide() (row, refusal string) {
 	return "undisputed", ""
 }
 
-// checkFollowed returns an error unless this om may serve. The code is NotLeader, so that clients try the other oms.
+// checkFollowed returns an error if this om must not serve, because the datanodes may follow other metadata than its
+// own. It collects the facts for following.decide. The code is NotLeader, so that clients try the other oms.
 func (s *Server) checkFollowed() error {
 	if why := s.superseded.Load(); why != nil {
 		return *why
 	}
+	// released means that an operator wants this om to serve without datanodes.
 	f := following{om: s.cfg.ID, isFollowed: s.followed.Load() || s.released.Load()}
-	if f.isFollowed && !s.foreign.some.Load() { // each request comes here, and the other facts cannot matter
+	// This is the fast path of every request: no datanode with other metadata has reported, so nothing else matters.
+	if f.isFollowed && !s.foreign.some.Load() {
 		return nil
 	}
 	others := s.foreign.ofCluster(s.node.Identity().Cluster)

@@ -112,7 +112,8 @@ func (s *Server) answerForeign(hb *dnpb.Heartbeat, own raftnode.Identity) (*dnpb
 		return nil, s.supersede(hb)
 	}
 	if sameCluster {
-		s.released.Store(false) // there are datanodes after all
+		// An operator may have allowed this om to serve without datanodes. That ends, because there are some after all.
+		s.released.Store(false)
 	}
 	isNew, invited := s.foreign.add(hb)
 	isExpected := sameCluster && s.cfg.AdoptAutomatically
@@ -120,7 +121,7 @@ func (s *Server) answerForeign(hb *dnpb.Heartbeat, own raftnode.Identity) (*dnpb
 		s.log.Warn().Str("node", hb.Node.Id).Str("address", hb.Node.Address).Stringer("cluster", identityOf(hb)).
 			Msg("a datanode of another cluster")
 	}
-	s.reported.Store(true)
+	s.reported.Store(true) // requests no longer wait for the first heartbeat
 	adopt := invited
 	if !invited && s.cfg.AdoptAutomatically {
 		// A restored store would delete the blocks that its original has written since the backup.

@@ -41,11 +41,12 @@ func (s *Server) watchForeignUse() {
 }
 
 // withoutForeignUse returns the nodes as they would be if other programs had not taken space lately. foreign is the
-// part of their disks that other programs would have even then, between 0 and 1.
+// part of their disks that other programs would have even then, between 0 and 1. Each call also records the state of
+// the disks, from which later calls see what was taken.
 func (s *Server) withoutForeignUse(nodes []fleet.Status) (_ []fleet.Status, foreign float64) {
 	all := s.view.Nodes()
 	nodes = slices.Clone(nodes)
-	var capacity, own uint64
+	var capacity, ofStore uint64
 	for i, n := range nodes {
 		if n.Capacity == 0 {
 			continue
@@ -56,9 +57,10 @@ func (s *Server) withoutForeignUse(nodes []fleet.Status) (_ []fleet.Status, fore
 		free := use.Free + takenLately
 		nodes[i].Remaining = max(n.Remaining, free)
 		capacity += n.Capacity
-		own += free + use.Own + reserveOf(n)
+		// Whatever is not free, the store's files or the datanode's reserve belongs to other programs.
+		ofStore += free + use.Own + reserveOf(n)
 	}
-	ofOtherPrograms := capacity - min(capacity, own)
+	ofOtherPrograms := capacity - min(capacity, ofStore)
 	return nodes, float64(ofOtherPrograms) / float64(max(capacity, 1))
 }
 
@@ -75,11 +77,15 @@ func diskUseOf(n fleet.Status, all []fleet.Status) history.DiskUse {
 	use := history.DiskUse{Free: n.Remaining, Own: usedBy(n)}
 	for _, other := range fleet.Neighbours(n, all) {
 		use.Own += usedBy(other)
-		if other.Health == fleet.Healthy { // its report may be newer, and then its new bytes must not count twice
+		// The neighbour's report may be newer than that of n. What it has written since is in Own, and must not count
+		// as free too.
+		if other.Health == fleet.Healthy {
 			use.Free = min(use.Free, other.Remaining)
 		}
 	}
-	if usedBy(n) > 0 { // an empty datanode has no history to lose
+	// Without an earlier measurement, the store is presumed to have had the whole disk, so that space taken by another
+	// program is noticed and costs no history. An empty datanode has no history to lose.
+	if usedBy(n) > 0 {
 		use.Presumed = n.Capacity - reserveOf(n)
 	}
 	return use
@@ -102,7 +108,7 @@ func usedBy(n fleet.Status) (bytes uint64) {
 func (s *Server) takenOfMetadataDisk() uint64 {
 	_, free, _ := s.space.figures()
 	f := &s.foreignUse
-	use := f.ofMetadataDisk()
+	use := f.ofMetadataDisk() // the last measurement
 	// Measuring om's files may wake the disk, so that is done only after a considerable change.
 	change := max(free, use.Free) - min(free, use.Free)
 	neverMeasured := use.Own == 0
@@ -112,6 +118,7 @@ func (s *Server) takenOfMetadataDisk() uint64 {
 		f.metadata = use
 		f.mu.Unlock()
 	}
+	// Note records the measurement, and compares it with the earlier ones.
 	return f.Note(time.Now(), "metadata", use)
 }
 

@@ -101,6 +101,7 @@ func (d *space) errorIfFull(hasSuccessor bool) error {
 	if !d.low {
 		return nil
 	}
+	// The transfer of the leadership is still to come, or began so recently that it may yet succeed.
 	isHandOverPending := d.handed.IsZero() || time.Since(d.handed) < requestTimeout
 	if hasSuccessor && isHandOverPending {
 		return ozerr.New(ozerr.Unavailable, "the metadata disk is full, another metadata server is to lead")
@@ -182,7 +183,8 @@ func (s *Server) measureSpace() {
 		s.log.Error().Uint64("free", free).Msg("the metadata disk is full: nothing new is taken until there is space")
 	case changed:
 		s.log.Info().Uint64("free", free).Msg("the metadata disk has space again")
-		ballast.Keep(s.cfg.Dir) // om may have given the ballast up meanwhile
+		// The ballast is a file that om deletes to gain space in an emergency. It is created again if it is gone.
+		ballast.Keep(s.cfg.Dir)
 	}
 }
 
@@ -203,10 +205,11 @@ func (s *Server) lookAtSpace() {
 		isOtherVoter := m.ID != s.cfg.ID && m.Voter
 		isUpToDate := m.Answers && m.Info.GetCaughtUp()
 		canLead := isOtherVoter && isUpToDate
-		hasSpace := m.Disk == ""
+		hasSpace := m.Disk == "" // Disk says what is wrong with the disk
 		return canLead && hasSpace
 	})
 	s.space.noSuccessor.Store(successor < 0)
+	// handOver only limits how often the transfer is tried.
 	if successor < 0 || !s.space.handOver(time.Now()) {
 		return
 	}
@@ -215,10 +218,9 @@ func (s *Server) lookAtSpace() {
 	}
 }
 
-// checkSpace returns an error if a change would make the metadata grow and om's disk has no space. In a bucket
-// with an undo window, that includes deletions: deleting without keeping past versions would let anyone who
-// can fill the disk destroy objects permanently. Every change first takes space in the log. So at the
-// level Critical, only an administrator's requests to free history are accepted, and those that take rights away.
+// checkSpace returns an error if a change would make the metadata grow and om's disk has no space. Some changes may use
+// the disk's reserve. But every change first takes space in the log. So at the level Critical, only an administrator's
+// requests to free history are accepted, and those that take rights away.
 func (s *Server) checkSpace(req *ompb.Request) error {
 	rewrites := req.GetRestoreKeys() != nil || req.GetReplaceLocks() != nil
 	if rewrites { // a few pages of versions can use up a small reserve within a second
@@ -234,9 +236,9 @@ func (s *Server) checkSpace(req *ompb.Request) error {
 		return nil
 	}
 	if _, leads := s.node.Leading(); !leads {
-		return nil // the log returns NotLeader with the leader's address
+		return nil // the proposal will fail with NotLeader and the leader's address
 	}
-	if s.takesRightsAway(req) { // the key that has filled the disk must be shut out
+	if s.takesRightsAway(req) { // the access key that has filled the disk must be shut out
 		return nil
 	}
 	grows := rewrites || addsMetadata(req)
@@ -246,8 +248,10 @@ func (s *Server) checkSpace(req *ompb.Request) error {
 	}
 	err := s.node.View(func(tx *table.Txn) error {
 		if state.ChangesOnlyRights(tx, req) {
-			grows = isCritical
+			grows = isCritical // a change of rights may use the reserve until then
 		}
+		// In a bucket with an undo window, even a deletion adds rows. Deleting without keeping the past versions would
+		// let anyone who can fill the disk destroy objects permanently.
 		grows = grows || state.AddsToUndoWindow(tx, req)
 		return tx.Err()
 	})

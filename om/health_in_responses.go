@@ -53,6 +53,8 @@ func (s *Server) addContainers(tx *table.Txn, list []*ompb.ContainerInfo, replic
 	}
 }
 
+// addNode adds to the row of a datanode what is known from its heartbeats. The leader also says whether the datanode
+// has been replaced.
 func (s *Server) addNode(n *ompb.NodeInfo) {
 	st := s.view.Status(n.GetNode().GetId())
 	n.Health = string(st.Health)

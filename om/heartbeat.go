@@ -33,7 +33,7 @@ func (s *Server) Heartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb.Heart
 	if !s.isOpen() {
 		return nil, ozerr.New(ozerr.Unavailable, "%s is not ready: %s", s.cfg.ID, s.member.Status())
 	}
-	if err := s.admit(ctx, hb); err != nil {
+	if err := s.admit(ctx, hb); err != nil { // refuses a second process of the same datanode
 		return nil, err
 	}
 	if s.view.Late(hb) { // the datanode no longer waits for the response
@@ -41,7 +41,7 @@ func (s *Server) Heartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb.Heart
 	}
 	hb = proto.CloneOf(hb) // the view keeps it
 	s.racks.Locate(hb.Node)
-	if why := s.superseded.Load(); why != nil {
+	if why := s.superseded.Load(); why != nil { // a later recovery has replaced this om's metadata
 		return nil, *why
 	}
 	own := s.node.Identity()
@@ -53,7 +53,8 @@ func (s *Server) Heartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb.Heart
 			return nil, err
 		}
 	}
-	defer s.noteEmptyDatanode(hb.Node.Id) // once the view has the heartbeat
+	// This records what other programs have on the disk of a new datanode. It runs once the view has the heartbeat.
+	defer s.noteEmptyDatanode(hb.Node.Id)
 	if _, leads := s.node.Leading(); !leads {
 		return s.followerHeartbeat(hb, own)
 	}
@@ -66,7 +67,8 @@ func (s *Server) leaderHeartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb
 	if err != nil {
 		return nil, err
 	}
-	if isForeign(hb, t.identity) { // the cluster has only just got its name
+	// The caller has tested this too, but a new cluster may have got its id only now, in s.leader.
+	if isForeign(hb, t.identity) {
 		return s.answerForeign(hb, t.identity)
 	}
 	if err := s.compareLogs(ctx, t, hb); err != nil {
@@ -90,15 +92,16 @@ func (s *Server) leaderHeartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb
 	for _, b := range hb.BadBlocks {
 		s.badBlock(t, hb.Node.Id, b)
 	}
+	// For each new leader, a datanode compares its containers with om's list. Only after that is all its damage known.
 	hasReportedAll := !response.WantFullReport && hb.ReportedTerm == t.term
 	t.repair.ReportCompared(hb.Node.Id, hasReportedAll && !hb.Comparing)
 	if hb.AwaitsRebuild {
 		response.RebuildWaitsFor = t.repair.RebuildWaitsFor(hb.Node.Id)
 		response.Rebuilt = response.RebuildWaitsFor == ""
 	}
-	checked := t.lastCheck.Load()
-	response.Orders = withoutUnsafeDeletions(t.orders.Pending(hb.Node.Id, time.Now(), maxOrders), checked)
-	response.DeletionsStopped = checked.GetDeletionsStopped()
+	lastCheck := t.lastCheck.Load()
+	response.Orders = withoutUnsafeDeletions(t.orders.Pending(hb.Node.Id, time.Now(), maxOrders), lastCheck)
+	response.DeletionsStopped = lastCheck.GetDeletionsStopped()
 	t.tokens.SignOrders(response.Orders)
 	response.TokenKeys, err = s.tokenKeys.Valid()
 	return response, err
@@ -121,10 +124,12 @@ func (s *Server) accept(hb *dnpb.Heartbeat) {
 // The changes may also be those of a later leader, of which this om has not heard yet. So this om exits
 // only if a majority confirms, after the heartbeat has arrived, that it still leads in the term of t.
 func (s *Server) compareLogs(ctx context.Context, t *leaderState, hb *dnpb.Heartbeat) error {
+	// hb.Acknowledged is the highest log index that any leader has told the datanode.
 	stranger := !t.nodes.Has(hb.Node.Id) && !t.nodes.Empty()
 	switch {
 	case t.follows(hb.Node.Id): // compared earlier in this term
-	case stranger && hb.Acknowledged > s.node.Applied(): // up to there, it may have followed this om under another id
+	case stranger && hb.Acknowledged > s.node.Applied():
+		// With a lower index, the stranger may just have followed this om under another id.
 		s.foreign.add(hb)
 		return ozerr.New(ozerr.Unavailable, "this datanode has worked for a copy of this cluster, with newer "+
 			"metadata: correct the addresses of the metadata servers, or empty its directories to use it here")
@@ -137,7 +142,7 @@ func (s *Server) compareLogs(ctx context.Context, t *leaderState, hb *dnpb.Heart
 		}
 		return s.member.Outdated(hb, t.began)
 	default:
-		t.met.Store(hb.Node.Id, nil)
+		t.met.Store(hb.Node.Id, nil) // from now on, t.follows is true
 	}
 	return nil
 }
@@ -183,7 +188,9 @@ func (s *Server) followerHeartbeat(hb *dnpb.Heartbeat, own raftnode.Identity) (*
 		s.accept(hb)
 		response.WantFullReport = s.view.Heartbeat(hb)
 	} else {
-		s.member.Heard(hb) // this om may be too far behind to know the datanode
+		// This om may be too far behind to know the datanode. The heartbeat still tells it the time, and how far the
+		// cluster's log has got.
+		s.member.Heard(hb)
 	}
 	response.TokenKeys, err = s.tokenKeys.Valid()
 	return response, err

@@ -33,7 +33,7 @@ func (s *Server) leaseJob(ctx context.Context, t *leaderState, req *ompb.LeaseJo
 		return &ompb.Response{}, err
 	}
 	lease, err := t.jobs.Lease(time.Now(), req)
-	runsBackup := req.Job == ompb.BackupJob && lease.GetPeriodNs() > 0
+	runsBackup := req.Job == ompb.BackupJob && lease.GetPeriodNs() > 0 // the lease was granted
 	if runsBackup && !s.backupNeeds().GetContinuous() {
 		// Record that a backup is expected, so that the status reports its absence even after a restart.
 		// If this fails, the next renewal tries again.
@@ -64,7 +64,7 @@ func (s *Server) jobStatus() []*ompb.JobStatus {
 		t.jobs.Expect(ompb.BackupJob, &ompb.JobReport{Title: "Backup", LateAfterNs: int64(2 * leases.Period),
 			Error: `no gateway has begun the backup yet; if this lasts, ` +
 				`start the store with OZONE_BACKUP_TO again, or run "ozone backup forget"`})
-	} else if needs != nil {
+	} else if needs != nil { // the tables say that no continuous backup is expected
 		t.jobs.Forget(time.Now(), ompb.BackupJob)
 	}
 	return s.withReplications(t.jobs.Status(time.Now()))

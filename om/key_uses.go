@@ -28,7 +28,7 @@ func (s *Server) pollKeyUses(t *leaderState, req *ompb.CountKeyUses) *ompb.Respo
 	return &ompb.Response{Result: &ompb.Response_KeyUses{KeyUses: uses}}
 }
 
-// keyNotes tells the status what needs each encryption key.
+// keyNotes returns a note for the status about each encryption key, which says what still needs that key.
 func (s *Server) keyNotes(t *leaderState) (notes []*ompb.Note) {
 	count, _ := raftnode.Read(s.node, func(tx *table.Txn) datakeys.Count { // fails only during shutdown
 		return t.keyUses.Last(tx, t.gateways.Heard())

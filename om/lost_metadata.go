@@ -37,15 +37,16 @@ func (s *Server) checkReported() error {
 // checkAbandoned returns an error if the oms have probably lost their metadata and started anew: datanodes of
 // another cluster are reporting, while this cluster has either no datanodes, or fewer datanodes and no buckets.
 func (s *Server) checkAbandoned() error {
-	others := len(s.foreign.list()) - len(s.foreign.ofCluster(s.node.Identity().Cluster))
-	if others <= 0 {
+	// The foreign datanodes include those of this cluster that follow another recovery, which do not count here.
+	ofOtherClusters := len(s.foreign.list()) - len(s.foreign.ofCluster(s.node.Identity().Cluster))
+	if ofOtherClusters <= 0 {
 		return nil
 	}
 	abandoned, err := raftnode.Read(s.node, func(tx *table.Txn) bool {
 		own := 0
 		for range table.Nodes.Scan(tx, nil, nil) {
 			own++
-			if own >= others || state.HasBuckets(tx) {
+			if own >= ofOtherClusters || state.HasBuckets(tx) {
 				return false
 			}
 		}

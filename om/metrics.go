@@ -66,6 +66,7 @@ func (m *metrics) request(o *opMetrics, err error, d time.Duration) {
 	o.latency.Observe(d.Seconds())
 }
 
+// operation returns the metrics for the type of a request, and creates them at its first use.
 func (m *metrics) operation(req *ompb.Request) *opMetrics {
 	t := reflect.TypeOf(req.GetOp())
 	if o, ok := m.operations.Load(t); ok {

@@ -98,9 +98,10 @@ func (s *Server) currentTerm() *leaderState {
 	return nil
 }
 
-// newLeaderState prepares a term: it logs what a new leader has to, and loads the leader's memory from the tables.
+// newLeaderState prepares a term: it makes the changes that a new leader has to make before it serves, and loads the
+// leader's memory from the tables.
 func (s *Server) newLeaderState(ctx context.Context) (*leaderState, error) {
-	// Also waits for a leader that has only just been elected.
+	// After this, the tables have all changes of earlier leaders, even if this om has only just been elected.
 	if err := s.node.ReadIndex(ctx); err != nil {
 		return nil, err
 	}
@@ -118,7 +119,7 @@ func (s *Server) newLeaderState(ctx context.Context) (*leaderState, error) {
 		return nil, err
 	}
 	t.identity = s.node.Identity()
-	if err := s.member.RaiseAlone(ctx); err != nil {
+	if err := s.member.RaiseAlone(ctx); err != nil { // a single om raises its feature level by itself
 		return nil, err
 	}
 	if err := s.skipIDs(ctx, term); err != nil {
@@ -141,19 +142,20 @@ func (s *Server) newLeaderState(ctx context.Context) (*leaderState, error) {
 // loadTerm creates the managers of a leaderState, with the datanodes and containers in the tables.
 func (s *Server) loadTerm(t *leaderState) error {
 	t.nodes = fleet.NewRegistry(s.view)
+	// The ids of orders are reserved in the metadata, 10,000 at a time.
 	t.orders = fleet.NewOrders(ids.New("order", 10_000, s.node.Change))
 	t.watch = fleet.NewWatch(s.log, func(event string) { s.metrics.nodeEvents.WithLabelValues(event).Inc() })
-	allocation := s.cfg.Blocks
-	allocation.Scheme = s.cfg.Repair.Scheme
-	t.blocks = blocks.New(allocation, s.node, s.view, t.nodes, t.orders, s.ctx.Done())
+	blocksConfig := s.cfg.Blocks
+	blocksConfig.Scheme = s.cfg.Repair.Scheme
+	t.blocks = blocks.New(blocksConfig, s.node, s.view, t.nodes, t.orders, s.ctx.Done())
 	t.tokens = s.tokenKeys.Tokens()
-	cfg := s.cfg.Repair
-	cfg.Replication = s.cfg.Blocks.Replication
-	cfg.MinFree = s.cfg.Blocks.MinFree
-	cfg.DeleteGrace = s.cfg.Blocks.DeleteGrace
-	cfg.StaleAfter = s.cfg.Placement.StaleAfter
-	cfg.AcrossMachines = s.cfg.Blocks.AcrossMachines
-	t.repair = repair.New(cfg, s.log, s.node, s.view, t.nodes, t.orders, t.blocks.CloseContainer,
+	repairConfig := s.cfg.Repair
+	repairConfig.Replication = s.cfg.Blocks.Replication
+	repairConfig.MinFree = s.cfg.Blocks.MinFree
+	repairConfig.DeleteGrace = s.cfg.Blocks.DeleteGrace
+	repairConfig.StaleAfter = s.cfg.Placement.StaleAfter
+	repairConfig.AcrossMachines = s.cfg.Blocks.AcrossMachines
+	t.repair = repair.New(repairConfig, s.log, s.node, s.view, t.nodes, t.orders, t.blocks.CloseContainer,
 		t.blocks.ReplicasChanged)
 	return s.node.View(func(tx *table.Txn) error {
 		t.lastCheck.Store(table.Check.Get(tx, nil).GetLast())
@@ -169,9 +171,10 @@ func (s *Server) loadTerm(t *leaderState) error {
 	})
 }
 
-// skipIDs raises the id counters to the raft term. This prevents the reuse of ids known only to absent
-// servers, or to an om with a newer history (raftnode.ErrDiverged). It works because a restarted group
-// has a term above all ids of its earlier histories.
+// skipIDs raises the id counters to the number of the raft term. Metadata that has gone back to an older state could
+// otherwise give out ids again that are known only to absent servers, or to an om with a newer history
+// (raftnode.ErrDiverged). A restarted group derives its term from the clock, which makes the term larger than all ids
+// of its earlier histories.
 func (s *Server) skipIDs(ctx context.Context, term uint64) error {
 	next, err := raftnode.Read(s.node, func(tx *table.Txn) uint64 { return state.NextID(tx, "container") })
 	if err != nil {

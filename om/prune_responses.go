@@ -26,18 +26,19 @@ func (s *Server) pruneResults(ctx context.Context, node *raftnode.Node) (bool, e
 	return some, err
 }
 
-// idleSince returns the limit for pruneResults: a client whose last request has an earlier time stamp has
-// been idle for longer than kept. now is the time of this leader's clock, and elapsed is the true time
-// since its term began. The responses for retries must not be lost because a clock is a day ahead. So now
-// is capped at a reference time plus elapsed. The reference is the last time stamp of earlier leaders until
-// this term is older than kept, and after that this leader's clock at the beginning of the term.
+// idleSince returns the limit for pruneResults: a client whose last request has an earlier time stamp has been idle for
+// longer than kept. now is the time of this leader's clock, and elapsed is the true time since its term began.
 func idleSince(began raftnode.TermStart, now time.Time, elapsed, kept time.Duration) time.Time {
+	// The responses for retries must not be lost because this clock is a day ahead. So now is capped at a reference
+	// time plus elapsed. At first, the reference is the last time stamp of earlier leaders.
 	reference := began.Stamped
 	if elapsed >= kept {
+		// All requests to earlier leaders are old enough by now, so this leader's clock at the start of the term will
+		// do.
 		reference = began.At
 	}
-	if then := reference.Add(elapsed); then.Before(now) {
-		now = then
+	if latest := reference.Add(elapsed); latest.Before(now) {
+		now = latest
 	}
 	return now.Add(-kept)
 }

@@ -13,7 +13,7 @@ import (
 
 // replication answers requests for the replication manager.
 func (s *Server) replication(ctx context.Context, t *leaderState, req *ompb.Request) (_ *ompb.Response, err error) {
-	report := t.repair.Status()
+	report := t.repair.Status() // of the last round; the answer to the requests that make no report of their own
 	switch op := req.Op.(type) {
 	case *ompb.Request_GetReplication:
 		report, err = t.repair.Report(op.GetReplication)
@@ -50,7 +50,7 @@ func (s *Server) reportBadReplica(ctx context.Context, t *leaderState, req *ompb
 		EmbedObject(s.view.Status(req.NodeId)).Bool("close", req.CloseContainer).
 		Str("reason", req.Reason).Msg("client reported a bad replica")
 	s.metrics.badReplicas.Inc()
-	if !req.CloseContainer {
+	if !req.CloseContainer { // a read has failed, not a write
 		t.repair.ReportBadBlock(req.NodeId, req.Block)
 		return nil
 	}
@@ -59,6 +59,7 @@ func (s *Server) reportBadReplica(ctx context.Context, t *leaderState, req *ompb
 	if err := t.blocks.CloseContainer(ctx, id); err != nil {
 		return err
 	}
+	// CloseContainer returns at once if another request has begun the closing, so only the table shows the outcome.
 	info, err := raftnode.Read(s.node, func(tx *table.Txn) *ompb.ContainerInfo { return state.Container(tx, id) })
 	isStillOpen := info != nil && info.State == dnpb.ContainerState_OPEN
 	if err == nil && isStillOpen {

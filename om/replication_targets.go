@@ -37,8 +37,9 @@ func (s *Server) sealTarget(req *ompb.Request) *ompb.Request {
 	return req
 }
 
-// completeTargets adds to the targets in a response what is not in the tables: the decrypted secret for the sender,
-// and what the sender has reported.
+// completeTargets adds to the replication targets in a response what is not in the tables. A list of targets gets the
+// errors that the sending gateways have reported. The target of unsent changes gets its decrypted secret, which the
+// gateway needs to send them.
 func (s *Server) completeTargets(resp *ompb.Response) (err error) {
 	if all := resp.GetTargets().GetTargets(); len(all) > 0 {
 		reports := s.reportedJobs()
@@ -46,7 +47,7 @@ func (s *Server) completeTargets(resp *ompb.Response) (err error) {
 			t.Trouble = jobOf(t, reports).Report.Error
 		}
 	}
-	t := resp.GetUnsent().GetTarget()
+	t := resp.GetUnsent().GetTarget() // nil in any other response
 	address := t.GetAddress()
 	if !t.Enabled() || address.SealedSecret == nil {
 		return nil
@@ -113,10 +114,12 @@ func replicationStatus(t *ompb.ReplicationTarget, reports []*ompb.JobStatus) *om
 	if t.LostDeletions {
 		j.Report.Text += "; the target may still have versions that were deleted here"
 	}
-	if t.Scan != nil && !j.Running { // only the sender moves a scan on
+	// The scan for existing objects advances only while a gateway sends. Without one, the age of the scan counts.
+	if t.Scan != nil && !j.Running {
 		age = max(age, time.Now().UnixNano()-t.ScanBeganNs)
 	}
 	j.Late = age > int64(replicationLate) || outage > int64(outageTolerated)
+	// After a recovery or an undo, the target may lack versions that count as sent, so no age can be given.
 	if t.Unchecked != 0 {
 		j.Late = true
 		j.Report.AgeNs = nil

@@ -23,7 +23,9 @@ type restoredStore struct {
 	alone             bool   // it was restored, and no datanode has registered since
 }
 
-// restoredStore reads the tables. If that fails, the result is that of a store that was never restored.
+// restoredStore returns whether the store was restored from a backup, and whether it is still alone, which means that
+// no real datanode has registered since. If the tables cannot be read, the result is that of a store that was never
+// restored.
 func (s *Server) restoredStore() restoredStore {
 	r, _ := raftnode.Read(s.node, func(tx *table.Txn) restoredStore {
 		row := table.Restore.Get(tx, nil)

@@ -35,17 +35,17 @@ func changesSetting(req *ompb.Request) bool {
 	return false
 }
 
-// chargeSettings returns an error if the user of a request floods the history of settings. Undos are exempt,
-// and so are requests that take rights away.
+// chargeSettings counts a change of a setting against its user's budget, and returns an error if the user floods the
+// history of settings. Undos are exempt, and requests that take rights away are never refused.
 func (s *Server) chargeSettings(req *ompb.Request) error {
 	if req.UndoesSetting || !changesSetting(req) {
 		return nil
 	}
 	if _, leads := s.node.Leading(); !leads {
-		return nil // the log returns NotLeader with the leader's address
+		return nil // the proposal will fail with NotLeader and the leader's address
 	}
-	_, _, low := s.space.figures()
-	err := s.settings.Charge(req, time.Now(), low)
+	_, _, isDiskFull := s.space.figures()
+	err := s.settings.Charge(req, time.Now(), isDiskFull)
 	if err != nil && s.takesRightsAway(req) {
 		return nil
 	}

@@ -38,7 +38,7 @@ func (s *Server) checkIsRequested(time.Time) bool {
 func (s *Server) checkStore(ctx context.Context, t *leaderState) error {
 	began := time.Now()
 	if r := t.checks.Next(); r != nil {
-		throttle := &check.Throttle{Requests: s.clientRequests.Load}
+		throttle := &check.Throttle{Requests: s.clientRequests.Load} // rests only while clients are active
 		report, err := s.runCheck(ctx, t, r.CheckStore, func(done float64) error {
 			r.Advance(began, done)
 			throttle.Rest(ctx)
@@ -48,13 +48,13 @@ func (s *Server) checkStore(ctx context.Context, t *leaderState) error {
 			report = nil
 			err = ozerr.New(ozerr.Unavailable, "the metadata server has stopped during the check")
 		}
-		r.End(report, err)
+		r.End(report, err) // the operator gets the error
 		return s.replaceWrongRows(ctx, report)
 	}
 	if due, err := s.checkIsDue(ctx, t); err != nil || !due {
 		return err
 	}
-	throttle := &check.Throttle{}
+	throttle := &check.Throttle{} // always rests
 	report, err := s.runCheck(ctx, t, &ompb.CheckStore{}, func(float64) error {
 		throttle.Rest(ctx)
 		if t.checks.Next() != nil {
@@ -102,7 +102,8 @@ func (s *Server) checkRecord() (*ompb.CheckRecord, error) {
 	return raftnode.Read(s.node, func(tx *table.Txn) *ompb.CheckRecord { return table.Check.Get(tx, nil) })
 }
 
-// runCheck runs one check, and records its result. step is check.Options.Step.
+// runCheck runs one check, and records its result. step is called regularly with the progress, between 0 and 1, and can
+// end the check with an error.
 func (s *Server) runCheck(ctx context.Context, t *leaderState, req *ompb.CheckStore,
 	step func(done float64) error) (*ompb.CheckReport, error) {
 	began := time.Now()
@@ -127,6 +128,7 @@ func (s *Server) runCheck(ctx context.Context, t *leaderState, req *ompb.CheckSt
 	report.StartedNs = began.UnixNano()
 	report.FinishedNs = time.Now().UnixNano()
 	report.Progress = 1
+	// Errors do not stop the deletions if an operator accepts them now, or has accepted the same ones before.
 	if req.ResumeDeletions || isAccepted(before.GetLast(), report, req) {
 		report.DeletionsStopped = false
 	}
@@ -139,6 +141,7 @@ func (s *Server) runCheck(ctx context.Context, t *leaderState, req *ompb.CheckSt
 // accepted by resuming deletions.
 func isAccepted(last, now *ompb.CheckReport, req *ompb.CheckStore) bool {
 	isScheduled := req.Id == ""
+	// Such errors stop the deletions. If the last report has them and deletions ran, an operator has accepted them.
 	deletionsWereRunning := last != nil && !last.DeletionsStopped
 	if !isScheduled || !deletionsWereRunning {
 		return false

@@ -36,6 +36,7 @@ func (s *Server) getBackup(ctx context.Context, req *ompb.GetBackup) (*ompb.Resp
 	}
 	if req.Id == "" && req.Node != "" { // a datanode asks for a new backup, but only a few are to keep one
 		if keeps, err := s.keepsBackups(req.Node); err != nil || !keeps {
+			// An empty part tells the datanode that there is nothing new.
 			return &ompb.Response{Result: &ompb.Response_Backup{Backup: &ompb.BackupPart{}}}, err
 		}
 	}
@@ -46,7 +47,8 @@ func (s *Server) getBackup(ctx context.Context, req *ompb.GetBackup) (*ompb.Resp
 	return &ompb.Response{Result: &ompb.Response_Backup{Backup: part}}, nil
 }
 
-// backupPart returns a part of a base, or the changes that continue the caller's backup.
+// backupPart returns a part of a full backup (a base), or the changes that continue the caller's backup. req.Have and
+// req.Term identify the last log entry in that backup.
 func (s *Server) backupPart(ctx context.Context, req *ompb.GetBackup) (*ompb.BackupPart, error) {
 	own := s.node.Identity()
 	isOfOtherMetadata := own.Cluster != req.Cluster || own.Recovery != req.Recovery
@@ -54,18 +56,20 @@ func (s *Server) backupPart(ctx context.Context, req *ompb.GetBackup) (*ompb.Bac
 		// This log does not continue the caller's backup. Without the caller's position, the request gets a new base.
 		req = &ompb.GetBackup{WithBlocks: true, Id: req.Id, Offset: req.Offset, ExcludedBuckets: req.ExcludedBuckets}
 	}
+	// A base (no term), and anything for a backup of the whole store (WithBlocks), is served in parts from a file.
 	if req.Term == 0 || req.WithBlocks {
 		return s.spool.Read(ctx, req, s.node.Stats().Applied)
 	}
-	changes, index, term, err := s.node.Changes(req.Node, req.Have, req.Term)
-	h, headerErr := raftnode.Read(s.node, s.backupHeader) // afterwards, so that no recovery is among the changes
+	changes, index, term, changesErr := s.node.Changes(req.Node, req.Have, req.Term)
+	// The header is read after the changes, so that a recovery among them shows as a mismatch below.
+	h, headerErr := raftnode.Read(s.node, s.backupHeader)
 	switch {
 	case headerErr != nil:
 		return nil, headerErr
-	case errors.Is(err, raftnode.ErrNoChanges), h.Cluster != req.Cluster, h.Recovery != req.Recovery:
+	case errors.Is(changesErr, raftnode.ErrNoChanges), h.Cluster != req.Cluster, h.Recovery != req.Recovery:
 		return &ompb.BackupPart{Id: "none"}, nil // the caller needs a new base
-	case err != nil || len(changes) == 0: // Wrap returns nil for nil
-		return &ompb.BackupPart{Index: index}, ozerr.Wrap(ozerr.Unavailable, err, "read the log")
+	case changesErr != nil || len(changes) == 0: // Wrap returns nil for nil
+		return &ompb.BackupPart{Index: index}, ozerr.Wrap(ozerr.Unavailable, changesErr, "read the log")
 	}
 	h.After = req.Have
 	h.Index = index
@@ -82,8 +86,9 @@ func (s *Server) keepsBackups(node string) (keeps bool, err error) {
 	return keeps, err
 }
 
-// backupKeepers returns the ids of the datanodes that should keep copies of the metadata: the first backupHolders that
-// are in service, not dead, and have space, in the order of their ids. Datanodes on different machines come first.
+// backupKeepers returns the ids of up to backupHolders datanodes that should keep copies of the metadata. They are in
+// service, not dead, and have space, and are taken in the order of their ids. A machine gets a second keeper only if
+// there are too few machines.
 func (s *Server) backupKeepers(tx *table.Txn) (ids []string) {
 	var neighbours []string // on a machine that has a keeper already
 	machines := map[fleet.FailureDomain]bool{}
@@ -107,21 +112,22 @@ func (s *Server) backupKeepers(tx *table.Txn) (ids []string) {
 	return append(ids, neighbours[:min(len(neighbours), backupHolders-len(ids))]...)
 }
 
-// makeBackup writes a backup of the current state. It does not block new changes.
+// makeBackup writes a backup of the current state. It does not block new changes. write stores the backup, given its
+// header and a function that writes its body.
 func (s *Server) makeBackup(req *ompb.GetBackup, write func(ombackup.Header, func(io.Writer) error) error) error {
 	return s.node.View(func(tx *table.Txn) error {
 		h := s.backupHeader(tx)
 		if h.Cluster == "" {
 			return ozerr.New(ozerr.Unavailable, "%s has no metadata yet", s.cfg.ID)
 		}
-		if !req.WithBlocks {
+		if !req.WithBlocks { // a backup of the metadata alone
 			return write(h, tx.Export)
 		}
 		// If the log still reaches back to the caller's last backup, the changes since then replace a full export.
-		metadata := tx.Export
+		writeMetadata := tx.Export
 		if _, _, _, err := s.node.ChangesUpTo(storeBackup, req.Have, req.Term, h.Index, h.Term); err == nil {
 			h.After = req.Have
-			metadata = func(w io.Writer) error { return s.writeChanges(w, req, h) }
+			writeMetadata = func(w io.Writer) error { return s.writeChanges(w, req, h) }
 		}
 		// This empty read makes om keep its log from here on, for the changes after this backup.
 		_, _, _, _ = s.node.ChangesUpTo(storeBackup+" next", h.Index, h.Term, h.Index, h.Term)
@@ -129,16 +135,18 @@ func (s *Server) makeBackup(req *ompb.GetBackup, write func(ombackup.Header, fun
 		h.WithBlocks = true
 		h.Excluded = excluded.Hash()
 		h.Churn = largestChurn(tx, excluded)
+		// A backup of the whole store begins with the list of the new blocks that the caller has to copy.
 		return write(h, func(w io.Writer) error {
 			if err := cmp.Or(ombackup.WriteBlocks(w, excluded.OtherBlocksSince(tx, h.After)), tx.Err()); err != nil {
 				return err
 			}
-			return metadata(w)
+			return writeMetadata(w)
 		})
 	})
 }
 
-// largestChurn finds the included bucket with the largest history.
+// largestChurn finds the bucket with the most bytes of past versions, among those that the backup includes. LiveBytes
+// is the size of all included buckets together.
 func largestChurn(tx *table.Txn, excluded state.Excluded) (churn ombackup.Churn) {
 	for _, b := range table.Buckets.Scan(tx, nil, nil) {
 		if excluded[b.Id] != nil {
@@ -157,7 +165,8 @@ func largestChurn(tx *table.Txn, excluded state.Excluded) (churn ombackup.Churn)
 // storeBackup names the backup of the whole store as a reader of the log.
 const storeBackup = "the store"
 
-// writeChanges writes the entries of the log between the caller's backup and a new one.
+// writeChanges writes the entries of the raft log from the backup that the caller has (req.Have) up to the new backup
+// with the header h, batch by batch.
 func (s *Server) writeChanges(w io.Writer, req *ompb.GetBackup, h ombackup.Header) (err error) {
 	var changes []byte
 	index := req.Have

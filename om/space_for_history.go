@@ -14,14 +14,17 @@ func (s *Server) newHistory() *history.Service {
 	return history.New(s.cfg.History, s.log, s.node, &s.member.Clocks, s.freeSpace, s.metrics.registry)
 }
 
-// freeSpace returns the space on om's disk, and on the datanodes that can get new blocks.
+// freeSpace returns the space on om's disk, and on the datanodes that can get new blocks. The eviction of history goes
+// by these figures.
 func (s *Server) freeSpace() (r history.Space) {
 	r.Metadata, r.MetadataFull = s.space.spare(s.takenOfMetadataDisk())
 	t := s.currentTerm()
 	if t == nil {
 		return r
 	}
-	r.Coming = t.blocks.Coming() // before the free space, so that a block that is deleted now is not missing in both
+	// The bytes that are about to be freed are read before the free space. In the other order, a block that is deleted
+	// in between would be in neither figure.
+	r.Coming = t.blocks.Coming()
 	var nodes []fleet.Status
 	for _, info := range t.nodes.All() {
 		n := s.view.Status(info.Node.Id)
@@ -39,6 +42,7 @@ func (s *Server) freeSpace() (r history.Space) {
 	r.Capacity = usable.Capacity
 	r.Free = usable.Free
 	r.Margin = usable.Margin
+	// Foreign is what other programs have had on the disks for a while, and Taken is what they have taken lately.
 	undisturbed, foreign := s.withoutForeignUse(nodes)
 	r.Foreign = uint64(foreign * float64(usable.Capacity))
 	freeIfUndisturbed := t.blocks.Usable(undisturbed, nil).Free
@@ -55,14 +59,16 @@ func (s *Server) expectedSpace(t *leaderState, arrival uint64) uint64 {
 	if t.lastCheck.Load().GetDeletionsStopped() {
 		return 0
 	}
-	isExamined := s.history.HasExamined(arrival) // first, so that the figures include what that round has evicted
+	// isExamined says that the eviction of history has run since the writer arrived, and has nothing more to evict. It
+	// is read before the free space, so that the figures include what was evicted.
+	isExamined := s.history.HasExamined(arrival)
 	switch r := s.freeSpace(); {
 	case !r.IsShort(): // without a shortage, freed blocks stay for minutes, which is too long to wait
 		return 0
 	case r.Free == 0 && !isExamined: // the next eviction of history could free any amount
 		return r.Capacity
 	default:
-		return r.Coming
+		return r.Coming // freed, but not yet deleted by the datanodes
 	}
 }
 
@@ -79,6 +85,8 @@ func (s *Server) withReclaimable(t *leaderState, nodes []fleet.Status) []fleet.S
 	if err != nil || isEmpty {
 		return nodes
 	}
+	// Of a node's used bytes, liveShare belongs to blocks that have not been deleted, and reclaimableShare of those can
+	// be freed. Both shares are averages of the whole store.
 	reclaimableShare := min(float64(reclaimable)/float64(stored.Blocks), 1)
 	liveShare := float64(stored.Live) / float64(stored.Live+stored.Dead)
 	for i, n := range nodes {

@@ -100,11 +100,14 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 	if err != nil {
 		return nil, err
 	}
-	if f.Missing, f.MoreMissing, err = t.missingPaths(ctx, false); err != nil {
+	const presentObjects, pastVersions = false, true
+	if f.Missing, f.MoreMissing, err = t.missingPaths(ctx, presentObjects); err != nil {
 		return nil, err
 	}
-	if !f.MoreMissing { // the search would read the row of every missing object, which can take minutes
-		if f.MissingPast, _, err = t.missingPaths(ctx, true); err != nil {
+	// With many missing objects, past versions are left out: the search for them would read the row of every missing
+	// object, which can take minutes.
+	if !f.MoreMissing {
+		if f.MissingPast, _, err = t.missingPaths(ctx, pastVersions); err != nil {
 			return nil, err
 		}
 	}
@@ -168,7 +171,8 @@ func (s *Server) usableSpace(t *leaderState, redundancy *ompb.ReplicationConfig,
 	return t.blocks.Usable(s.withReclaimable(t, working), redundancy)
 }
 
-// describeStore adds the registered datanodes and the size of all buckets.
+// describeStore adds the facts that come from the tables: the registered datanodes, the last recovery, the secrets that
+// cannot be decrypted, and the size of all buckets.
 func (s *Server) describeStore(tx *table.Txn, f *status.Facts) {
 	for _, n := range table.Nodes.Scan(tx, nil, nil) {
 		id := n.GetNode().GetId()
@@ -176,7 +180,7 @@ func (s *Server) describeStore(tx *table.Txn, f *status.Facts) {
 			continue
 		}
 		st := s.view.Status(id)
-		if st.Node == nil {
+		if st.Node == nil { // it has sent no heartbeat to this om
 			st.Node = n.Node
 		}
 		f.Datanodes = append(f.Datanodes, st)
@@ -207,7 +211,7 @@ func (s *Server) describeForeignNodes(t *leaderState, f *status.Facts) {
 			f.Foreign = append(f.Foreign, fmt.Sprintf("%s: %v", describeNode(n.Node), identityOf(n.Heartbeat)))
 		}
 	}
-	f.Unused = s.checkFollowed()
+	f.Unused = s.checkFollowed() // why this om's metadata is not in use, or nil
 }
 
 func (s *Server) describeOMs(oms []membership.Standing, f *status.Facts) {

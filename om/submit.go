@@ -68,7 +68,8 @@ func (s *Server) SubmitToLeader(ctx context.Context, req *ompb.Request) (*ompb.R
 	return resp, err
 }
 
-// dispatch answers the requests about the group of oms itself. All others need metadata that the datanodes follow.
+// dispatch answers the requests about the group of oms and its backups. It passes all others to answerClient, but only
+// if this om's metadata is the one that the datanodes follow.
 func (s *Server) dispatch(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	if !s.isOpen() {
 		return s.member.EarlyResponse(req)
@@ -85,7 +86,9 @@ func (s *Server) dispatch(ctx context.Context, req *ompb.Request) (*ompb.Respons
 	case *ompb.Request_GetGroup:
 		return s.group(op.GetGroup)
 	case *ompb.Request_GetBackup:
-		if err := s.checkFollowed(); err != nil { // the backup would count as the newest
+		// Metadata that the datanodes do not follow must not be backed up, because that backup would count as the
+		// newest.
+		if err := s.checkFollowed(); err != nil {
 			return nil, err
 		}
 		return s.getBackup(ctx, op.GetBackup)
@@ -111,6 +114,7 @@ func (s *Server) group(req *ompb.GetGroup) (resp *ompb.Response, err error) {
 	if resp, err = s.member.Info(); err == nil {
 		info := resp.GetGroup()
 		info.Damage = damage
+		// After a recovery of the metadata, the datanodes follow this om only once they have been adopted.
 		info.Unadopted = info.Recovery != 0 && s.checkFollowed() != nil
 	}
 	return resp, err
@@ -226,7 +230,7 @@ func (s *Server) lead(ctx context.Context, req *ompb.Request) (*ompb.Response, e
 	return nil, ozerr.New(ozerr.NotSupported, "not an operation of this metadata server")
 }
 
-// write proposes a change.
+// write validates a change, proposes it to the raft log, and updates the leader's memory once it is committed.
 func (s *Server) write(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	req, err := s.withReplication(ctx, req)
 	if err != nil {
@@ -235,7 +239,7 @@ func (s *Server) write(ctx context.Context, req *ompb.Request) (*ompb.Response, 
 	if err := errors.Join(s.checkSpace(req), s.events.CheckTargets(req), s.checkNodeChange(req)); err != nil {
 		return nil, err
 	}
-	if err := s.chargeSettings(req); err != nil {
+	if err := s.chargeSettings(req); err != nil { // limits how often a user may change settings
 		return nil, err
 	}
 	if req.GetSetNodeState() != nil {
@@ -258,6 +262,7 @@ func (s *Server) write(ctx context.Context, req *ompb.Request) (*ompb.Response, 
 	}
 	s.events.SendTests(req)
 	if req.GetUndeleteBucket() != nil {
+		// The store may have grown from one disk to several while the bucket was deleted.
 		err = s.catchUpWithGrowth(ctx, resp.GetBucket())
 	}
 	return resp, err
@@ -298,6 +303,7 @@ func (s *Server) addTokens(ctx context.Context, req *ompb.Request, resp *ompb.Re
 	}
 	t.tokens.SignBlocks(list, req.User)
 	if page != nil {
+		// A token for a block id without a local id is valid for the whole container.
 		whole := &commonpb.Block{Id: &commonpb.BlockID{Container: page.Container.Id}}
 		t.tokens.SignBlocks([]*commonpb.Block{whole}, req.User)
 		page.Token = whole.Token

@@ -26,7 +26,9 @@ type relayedTest struct {
 	at   time.Time
 }
 
-// relay answers RelayTargetTest. The first result of a test stands.
+// relay passes tests of replication targets between the client that asks and the gateway that runs them. With a nil
+// test, it returns the tests that have no result yet. Otherwise it stores the test or its result, and returns what is
+// stored. The first result of a test is never replaced.
 func (t *targetTests) relay(now time.Time, test *ompb.TargetTest) (*ompb.TargetTests, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

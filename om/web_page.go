@@ -79,6 +79,7 @@ type pageHealth struct {
 	Count       uint64
 }
 
+// page collects the data of om's web page. Of the containers, it has the newest shownContainers, the newest first.
 func (s *Server) page(ctx context.Context) (*page, error) {
 	if !s.isOpen() {
 		return nil, errors.New(s.member.Status())
