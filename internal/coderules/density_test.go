@@ -37,12 +37,15 @@ func (d *density) add(t *testing.T, name string, text []byte) {
 func TestDensity(t *testing.T) {
 	for _, folder := range []string{"backup", "cmd", "datanode", "internal", "om", "s3g", "standalone"} {
 		list, err := exec.CommandContext(t.Context(), "git", "-C", "../..", "ls-files", "--",
-			folder+"/*.go", ":!*_test.go", ":!internal/testenv").Output()
+			folder+"/*.go").Output()
 		if err != nil {
 			t.Fatal(err)
 		}
 		var d density
 		for name := range strings.FieldsSeq(string(list)) {
+			if strings.HasSuffix(name, "_test.go") || strings.HasPrefix(name, "internal/testenv/") {
+				continue
+			}
 			text, err := os.ReadFile(filepath.Join("../..", name))
 			if errors.Is(err, fs.ErrNotExist) { // deleted, and not yet committed
 				continue
