@@ -39,7 +39,8 @@ func count(ctx context.Context, tx *table.Txn, gateways []*ompb.AnnounceGateway,
 	return sorted, cmp.Or(ctx.Err(), tx.Err())
 }
 
-// knownKeys returns the result of count for a store without objects, by fingerprint.
+// knownKeys returns the keys that a gateway has or that were recorded earlier, by fingerprint. All are marked as
+// unused, except those that encrypt new objects. The caller corrects that for each object that it finds.
 func knownKeys(tx *table.Txn, gateways []*ompb.AnnounceGateway, now time.Time) map[string]*ompb.KeyUse {
 	uses := map[string]*ompb.KeyUse{}
 	for _, gateway := range gateways {
@@ -75,15 +76,15 @@ func decrypts(gateways []*ompb.AnnounceGateway, key *ompb.KeyUse) bool {
 	})
 }
 
-// gatewaysWithout returns the titles of the gateways that lack a key that is in use. A gateway without any keys counts
-// only if no other gateway has the key. The gateways do not announce keys in Vault, and objects of the first release do
-// not say which key of an id they need.
+// gatewaysWithout returns the titles of the gateways that lack a key, or nil if the key is not in use.
 func gatewaysWithout(gateways []*ompb.AnnounceGateway, key *ompb.KeyUse) (titles []string) {
+	// Gateways do not announce keys in Vault, and objects of the first release record no checksum of their key.
 	canBeCompared := key.VaultVersion == "" && key.KeyChecksum != ""
 	if key.UnusedSinceNs != 0 || !canBeCompared {
 		return nil
 	}
 	for _, gateway := range gateways {
+		// A gateway without any keys is named only if no other gateway has the key.
 		counts := len(gateway.EncryptionKeys) > 0 || !decrypts(gateways, key)
 		if counts && !slices.Contains(gateway.EncryptionKeys, key.Fingerprint()) {
 			titles = append(titles, gateway.Title())

@@ -34,7 +34,7 @@ type Count struct {
 }
 
 // Counter keeps a leader's Count. A count reads the rows of all objects, so it runs only on request, when the
-// keys of the gateways have changed, and while isChanging is true. The zero value is ready.
+// keys of the gateways have changed, and while mayBeRotating is true. The zero value is ready.
 type Counter struct {
 	mu        sync.Mutex
 	last      Count
@@ -50,7 +50,8 @@ type question struct {
 	polled time.Time
 }
 
-// Poll returns a count that has begun after the first call with the id. ok is false until there is one.
+// Poll asks for a fresh count without blocking. The caller repeats the call with the same id until ok is true, and then
+// has a count that began after its first call. Counts are numbered in the order in which they begin.
 func (c *Counter) Poll(id string) (_ Count, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -68,11 +69,12 @@ func (c *Counter) Poll(id string) (_ Count, ok bool) {
 	return c.last, c.finished >= q.count
 }
 
-// Last returns the last count. While there are no regular counts, it has only the keys that are recorded as unused.
+// Last returns the last count while a rotation of keys may be going on. At other times, counts do not repeat and the
+// last one may be stale, so the result has only the keys that are recorded as unused.
 func (c *Counter) Last(tx *table.Txn, gateways []*ompb.AnnounceGateway) (last Count) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if isChanging(tx, gateways) {
+	if mayBeRotating(tx, gateways) {
 		return c.last
 	}
 	for _, key := range table.Backup.Get(tx, nil).GetKeys() {
@@ -103,8 +105,9 @@ func (c *Counter) Lacking(tx *table.Txn, gateways []*ompb.AnnounceGateway) (line
 	return lines
 }
 
-// isChanging reports whether the gateways can have more than one key, or have another key than the recorded one.
-func isChanging(tx *table.Txn, gateways []*ompb.AnnounceGateway) bool {
+// mayBeRotating reports whether a rotation of encryption keys may be going on. The signs are that a gateway can have
+// several keys, has a key that is not recorded as being in use, or lacks one that is.
+func mayBeRotating(tx *table.Txn, gateways []*ompb.AnnounceGateway) bool {
 	recorded := table.Backup.Get(tx, nil).GetKeys()
 	isNew := func(fingerprint string) bool {
 		return canRecord(tx) && !slices.ContainsFunc(recorded, func(key *ompb.KeyUse) bool {
@@ -123,9 +126,10 @@ func isChanging(tx *table.Txn, gateways []*ompb.AnnounceGateway) bool {
 // canRecord reports whether the upgrade to a release that knows RecordKeyUses is finalized.
 func canRecord(tx *table.Txn) bool { return state.FeatureLevel(tx) >= 2 }
 
-// CountIfDue makes a count if one is due, and records which keys are in use. Calls must not overlap.
+// CountIfDue counts the objects that need each encryption key, if that is due, and records which keys are in use. Calls
+// must not overlap.
 func (c *Counter) CountIfDue(ctx context.Context, node *raftnode.Node, gateways []*ompb.AnnounceGateway) error {
-	changing, err := raftnode.Read(node, func(tx *table.Txn) bool { return isChanging(tx, gateways) })
+	changing, err := raftnode.Read(node, func(tx *table.Txn) bool { return mayBeRotating(tx, gateways) })
 	if err != nil || !c.begin(changing, keyringsOf(gateways)) {
 		return err
 	}
@@ -136,6 +140,8 @@ func (c *Counter) CountIfDue(ctx context.Context, node *raftnode.Node, gateways 
 	var record *ompb.RecordKeyUses
 	err = node.View(func(tx *table.Txn) (err error) {
 		result.At = time.Now()
+		// The basis consists of the raft index and the gateways' keys. If neither has changed, the last count still
+		// holds.
 		if basis := basisOf(tx, gateways); basis != result.basis {
 			result.Keys, err = count(ctx, tx, gateways, result.At)
 			result.basis = basis
@@ -153,6 +159,7 @@ func (c *Counter) CountIfDue(ctx context.Context, node *raftnode.Node, gateways 
 	c.next = time.Now().Add(rest)
 	if err == nil {
 		c.last = result
+		// Counts are numbered, and callers of Poll wait for this number.
 		c.finished = c.begun
 	}
 	return err
@@ -176,7 +183,8 @@ func keyringsOf(gateways []*ompb.AnnounceGateway) (keyrings []string) {
 	return slices.Compact(keyrings)
 }
 
-// begin reports whether a count is due, and then gives it a number.
+// begin reports whether a count is due, and then gives it the next number, c.begun. changing says that a rotation of
+// keys may be going on, during which counts repeat regularly. keyrings are the gateways' lists of keys.
 func (c *Counter) begin(changing bool, keyrings []string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -200,6 +208,7 @@ func newRecord(tx *table.Txn, keys []*ompb.KeyUse) *ompb.RecordKeyUses {
 	size := 0
 	for _, key := range keys {
 		key = proto.CloneOf(key)
+		// The record says which keys are in use, but not by how many objects.
 		key.Objects = nil
 		size += proto.Size(key) + framingBytes
 		if size <= state.MaxKeyUsesBytes {

@@ -34,7 +34,8 @@ func sources() []source {
 	return all
 }
 
-// Page returns some data keys of uploads, versions and past versions. An empty position is the beginning.
+// Page returns a page of the data keys of uploads, versions and past versions. An empty position is the beginning. A
+// page stays within one table. After the last table comes an empty page without Next.
 func Page(tx *table.Txn, from *ompb.DataKeyPosition) *ompb.DataKeyPage {
 	page := &ompb.DataKeyPage{Index: tx.Index()}
 	all := sources()

@@ -25,6 +25,8 @@ func (c Count) Describe(gateways []*ompb.AnnounceGateway, keep time.Duration) (l
 			lines = append(lines, c.describeUsed(key, gateways))
 		case key.UnusedSinceNs == 0: // the key is ready for new objects
 		case unusedFor < keep, decrypts(gateways, key), keep == 0 && recentlyInVault:
+			// An unused key is still mentioned while a restore point may need it, or while a gateway has it. Without a
+			// continuous backup, a key in Vault is mentioned for a fixed time.
 			lines = append(lines, title(key)+" is needed by no object. "+describeRestorePoints(key, keep))
 		}
 	}
@@ -38,6 +40,7 @@ func title(key *ompb.KeyUse) string {
 	return fmt.Sprintf("Key %s (checksum %s)", key.KeyId, key.KeyChecksum)
 }
 
+// describeUsed returns the line about a key that objects need.
 func (c Count) describeUsed(key *ompb.KeyUse, gateways []*ompb.AnnounceGateway) string {
 	line := fmt.Sprintf("%s is needed by %s, counting versions, history and uploads",
 		title(key), english.Plural(int(key.Total()), "object", ""))
@@ -53,6 +56,8 @@ func (c Count) describeUsed(key *ompb.KeyUse, gateways []*ompb.AnnounceGateway) 
 	return line + "."
 }
 
+// describeRestorePoints says which restore points of the backup may still need a key that no object needs. keep is how
+// long restore points are kept, or 0 if that is unknown.
 func describeRestorePoints(key *ompb.KeyUse, keep time.Duration) string {
 	const layout = "2006-01-02 15:04 UTC"
 	since := time.Unix(0, key.UnusedSinceNs).UTC().Add(time.Minute) // the layout rounds down

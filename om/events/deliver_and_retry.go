@@ -116,10 +116,12 @@ func (s *sender) next(ctx context.Context, node *raftnode.Node) (events []*ompb.
 			return nil, err
 		}
 		s.term = term
+		// index and ordinal name the last delivered event. A new term starts at the beginning of the table.
 		s.index = 0
 		s.ordinal = 0
 	}
 	err = node.View(func(tx *table.Txn) error {
+		// A store that was restored from a backup sends nothing until it is resumed.
 		if state.Paused(tx) {
 			return tx.Err()
 		}

@@ -38,7 +38,7 @@ type Recent struct {
 	next   chan struct{} // closed by the next Add; nil if no client waits
 }
 
-// Add adds the events of one or more raft entries.
+// Add adds the events of one or more raft entries. Once the ring is full, each event replaces the oldest one.
 func (r *Recent) Add(events []*ompb.EventInfo) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -51,6 +51,7 @@ func (r *Recent) Add(events []*ompb.EventInfo) {
 		}
 		r.last = e.Index
 	}
+	// Wake the listeners that wait for events.
 	if r.next != nil {
 		close(r.next)
 		r.next = nil
@@ -73,6 +74,7 @@ func (r *Recent) encode(e *ompb.EventInfo) recentEvent {
 func (r *Recent) since(index uint64) (events []recentEvent, last uint64, more <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	// Walk through the ring from the newest event backwards.
 	for i := len(r.events) - 1; i >= 0; i-- {
 		e := r.events[(r.oldest+i)%len(r.events)]
 		if e.Index <= index {
@@ -130,7 +132,8 @@ func (d *Dispatcher) fill(page *ompb.EventPage, req *ompb.ListenEvents, events [
 			ofEntry = 0
 		}
 		if req.PageBytes > 0 && size >= req.PageBytes {
-			// The next page reads this entry again, and skips what was sent of it.
+			// The next page begins after page.Next, and so reads this entry again. Skip says how many of its events
+			// were sent.
 			page.Next = entry - 1
 			page.Skip = ofEntry
 			return

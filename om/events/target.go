@@ -52,6 +52,8 @@ func (t *Target) Send(ctx context.Context, records []Record) error {
 	return t.send(ctx, messages)
 }
 
+// encode returns a record as JSON in the format of the target. A file gets the bare record. Webhooks and brokers get it
+// in an envelope with the names of the event and the object.
 func (t *Target) encode(r Record) ([]byte, error) {
 	if t.minio {
 		r = r.ofMinIO()
@@ -107,6 +109,8 @@ func Open(specs []string, trusted *x509.CertPool) (map[string]*Target, error) {
 	return targets, nil
 }
 
+// open returns the target for an address such as "webhook:http://host/path" or "nats://host/subject". The prefix
+// "minio:" selects MinIO's format of events.
 func open(where string, trusted *x509.CertPool) (t *Target, err error) {
 	t = &Target{}
 	where, t.minio = strings.CutPrefix(where, "minio:")

@@ -93,8 +93,10 @@ func (t *amqpTarget) open() (err error) {
 			return err
 		}
 	}
+	// The server returns the messages that no queue takes. send looks for them here.
 	t.returned = t.channel.NotifyReturn(make(chan amqp.Return, batchSize))
-	return t.channel.Confirm(false)
+	const noWait = false
+	return t.channel.Confirm(noWait)
 }
 
 func (t *amqpTarget) send(ctx context.Context, messages []payload) error {

@@ -28,10 +28,12 @@ func newWebhook(address string, trusted *x509.CertPool) (publisher, error) {
 		return nil, errors.New("a webhook needs the URL of a web server") // not err, which may show a password
 	}
 	token := ""
+	// A password without a user, as in https://:TOKEN@host/, is sent as a bearer token.
 	if u.User.Username() == "" {
 		token, _ = u.User.Password()
 		u.User = nil
 	}
+	// Redirections are not followed, and count as failures.
 	return &webhook{url: u.String(), token: token, client: &http.Client{
 		Transport:     authorities.Transport(trusted),
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

@@ -17,19 +17,20 @@ import (
 
 // survey caches how much of a bucket's history is protected, because computing that reads the whole history.
 type survey struct {
-	of        [3]uint64 // the bucket's Objects, Bytes and first when it was surveyed
+	of        [3]uint64 // the bucket's Objects, Bytes and firstRecent when it was surveyed
 	protected uint64    // bytes
 	again     time.Time // the earliest time of the next survey, so that surveys take little of the time
 }
 
-// keepBudgets evicts past versions from each bucket whose unprotected history exceeds its quota and is not
-// negligible. If the unprotected history of all buckets exceeds the budget of the store, it also evicts,
-// starting with the bucket that has the most. bytes is the total size of all histories.
+// keepBudgets evicts past versions that exceed one of two budgets: a bucket's quota, and the store's budget for all
+// histories. Only unprotected versions count, and the bucket with the most of them goes first. bytes is the total size
+// of all histories.
 func (s *Service) keepBudgets(ctx context.Context, a agenda, bytes uint64) (more bool, err error) {
 	if a.space.Capacity == 0 { // unknown
 		return false, nil
 	}
 	budget := a.space.Budget()
+	// However small its quota, a bucket may keep an amount that is negligible for the store.
 	allowance := func(b bucket) uint64 { return max(b.quota, diskspace.Negligible(a.space.Capacity)) }
 	// A survey reads a whole history, so leave out the buckets that cannot exceed a budget.
 	buckets, err := s.byUnprotected(slices.DeleteFunc(slices.Clone(a.buckets), func(b bucket) bool {
@@ -58,18 +59,21 @@ func (s *Service) keepBudgets(ctx context.Context, a agenda, bytes uint64) (more
 	return false, nil
 }
 
-// byUnprotected returns a copy of buckets with the field unprotected set, sorted by that field in descending order.
+// byUnprotected returns a copy of buckets, sorted by how many bytes of their history may be evicted, the most first. It
+// sets the field unprotected to that number.
 func (s *Service) byUnprotected(buckets []bucket) ([]bucket, error) {
 	buckets = slices.Clone(buckets)
 	err := s.node.View(func(tx *table.Txn) error {
 		for i, b := range buckets {
+			// A survey reads a whole history, so its result is cached, with the three values of the bucket that it is
+			// of.
 			last := &s.ledgerOf(b).survey
-			of := [3]uint64{b.Objects, b.Bytes, b.first}
+			of := [3]uint64{b.Objects, b.Bytes, b.firstRecent}
 			began := time.Now()
 			hasChanged := last.of != of
 			isAffordable := b.Objects <= smallHistory || !began.Before(last.again)
 			if hasChanged && isAffordable {
-				protected := state.ProtectedBytes(tx, b.id, b.BucketHistory, b.first)
+				protected := state.ProtectedBytes(tx, b.id, b.BucketHistory, b.firstRecent)
 				rest := 100 * time.Since(began) // so the surveys of a bucket take about 1 % of the time
 				*last = survey{of: of, protected: protected, again: time.Now().Add(rest)}
 			}

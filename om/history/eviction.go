@@ -49,6 +49,7 @@ type ledger struct {
 // ledgerOf returns the progress of eviction in a bucket. It starts over when the snapshots or forks change, because
 // versions that were skipped for their sake may have become evictable.
 func (s *Service) ledgerOf(b bucket) *ledger {
+	// The sum of the pinned raft indexes serves as a cheap fingerprint of the snapshots and forks.
 	var pins uint64
 	for _, index := range b.Pins {
 		pins += index
@@ -59,9 +60,9 @@ func (s *Service) ledgerOf(b bucket) *ledger {
 	return s.ledgers[b.id]
 }
 
-// evictUnprotected evicts past versions other than originals, starting with the short-lived ones. It keeps the
-// versions needed to reverse an administrator's undo. As in thin and drop, stop is true after a full page
-// or once the demand is met, and false if nothing is left to evict.
+// evictUnprotected evicts past versions of a bucket, the short-lived ones first. It spares the originals, which the
+// bucket had before its first removal of the last day, and what is needed to reverse an administrator's undo. stop is
+// true after a full page or once the demand is met, and false if nothing is left to evict.
 func (s *Service) evictUnprotected(ctx context.Context, a agenda, b bucket, d *demand) (stop bool, err error) {
 	for _, life := range []time.Duration{time.Minute, time.Hour} {
 		if stop, err = s.thin(ctx, a, b, pass{maxLife: life}, d); stop || err != nil {
@@ -69,35 +70,43 @@ func (s *Service) evictUnprotected(ctx context.Context, a agenda, b bucket, d *d
 		}
 	}
 	// What was removed more than a day ago, or has left the window, goes before the recent, long-lived versions.
-	if old := max(a.dayAgo, b.due); b.next != 0 && b.next <= old {
+	if old := max(a.dayAgo, b.dueUpTo); b.nextRemoval != 0 && b.nextRemoval <= old {
 		if _, stop, err = s.drop(ctx, b, &ompb.ExpireHistory{ToIndex: old}, d); stop || err != nil {
 			return stop, err
 		}
 	}
-	if !s.clock.Good() { // b.first may be long ago
+	// With an unreliable clock, "the first removal of the last day" may be long ago, so the originals are not known.
+	if !s.clock.Good() {
 		return false, nil
 	}
+	// The last pass takes versions of any lifetime.
 	return s.thin(ctx, a, b, pass{}, d)
 }
 
-// thin evicts the next page of the past versions that a pass selects.
+// thin evicts the next page of the past versions that a pass selects. Normally it spares the originals: the versions
+// that the bucket had before its first removal of the last day. stop is true after a full page or once the demand is
+// met, and false if the pass has nothing left.
 func (s *Service) thin(ctx context.Context, a agenda, b bucket, p pass, d *demand) (stop bool, err error) {
-	if b.first == 0 { // nothing was removed in the last day
+	if b.firstRecent == 0 { // nothing was removed in the last day
 		return false, nil
 	}
+	// Each pass continues where it has stopped, but not before the first removal of the last day.
 	resume := s.ledgerOf(b).resume
-	firstRemoval := table.RemovalKey(b.id, b.first, 0)
+	firstRemoval := table.RemovalKey(b.id, b.firstRecent, 0)
 	op := &ompb.ExpireHistory{
 		From:        []byte(max(string(resume[p]), string(firstRemoval))),
 		ToIndex:     a.applied,
-		WrittenFrom: max(b.first, a.old+1), // spares the originals, and all that may be older than a day
+		WrittenFrom: max(b.firstRecent, a.oldUpTo+1), // spares the originals, and all that may be older than a day
 		MaxLifeNs:   int64(p.maxLife),
 		KeepUndone:  !p.undone,
 	}
-	if b.disposable { // the fork's objects are recent copies, although they have the source's dates
+	if b.disposable {
+		// A young fork with an expiry has only recent copies, although they have the dates of the source. So nothing is
+		// spared. The value is 1 because 0 would turn thinning off.
 		op.WrittenFrom = 1
 	} else if p.young {
-		op.WrittenFrom = a.old + 1
+		// This pass also evicts originals, and spares only what may be older than a day.
+		op.WrittenFrom = a.oldUpTo + 1
 	}
 	var next uint64
 	err = s.node.View(func(tx *table.Txn) error {
@@ -121,7 +130,8 @@ func (s *Service) thin(ctx context.Context, a agenda, b bucket, p pass, d *deman
 	return stop, nil
 }
 
-// drop sets the bucket and the limit in op, executes op, and subtracts the evicted amount from the demand.
+// drop sets the bucket and the limit in op, executes op, and subtracts the evicted amount from the demand. stop is true
+// if the demand is met, or if the page is full and more may follow.
 func (s *Service) drop(ctx context.Context, b bucket, op *ompb.ExpireHistory,
 	d *demand) (dropped *ompb.Dropped, stop bool, err error) {
 	op.BucketId = b.id
@@ -141,7 +151,8 @@ func (s *Service) drop(ctx context.Context, b bucket, op *ompb.ExpireHistory,
 	}
 	d.freed += dropped.GetFreedBytes()
 	s.ledgerOf(b).evicted += dropped.GetFreedBytes()
-	evictedEarly := dropped.GetObjects() > 0 && op.ToIndex > b.due
+	// The status warns of the shortage only if versions were dropped that may still have been in the undo window.
+	evictedEarly := dropped.GetObjects() > 0 && op.ToIndex > b.dueUpTo
 	if isShortage && evictedEarly {
 		s.noteShortage(d.where)
 	}

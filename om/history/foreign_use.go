@@ -64,7 +64,9 @@ func (f *ForeignUse) Note(now time.Time, disk string, use DiskUse) (taken uint64
 	if f.disks == nil {
 		f.disks = map[string]*watchedDisk{}
 	}
-	if f.disks[disk] == nil { // it may have been filled just before this om started
+	// Another program may have filled the disk just before this om started. So the first report is compared with the
+	// space that the store could use in the last run, or else with an estimate.
+	if f.disks[disk] == nil {
 		before, isKnown := f.saved[disk]
 		if !isKnown {
 			before = use.Presumed
@@ -75,9 +77,13 @@ func (f *ForeignUse) Note(now time.Time, disk string, use DiskUse) (taken uint64
 	return f.disks[disk].taken()
 }
 
-// note adds the growth of the store to d.written, and keeps d.peaks[0] the highest value within foreignPatience.
+// note records a new state of the disk. The store's share of the disk is its own files plus the free space. If the
+// share falls below its recent peak, d.peaks[0], other programs have taken the difference.
 func (d *watchedDisk) note(now time.Time, use DiskUse) {
-	if use.Own > d.last.Own && use.Free < d.last.Free { // files that a datanode merely reports late take no space
+	// The store's own writes lower the share too, because indexes and the file system's records grow with the data.
+	// d.written makes up for that. Growth counts only as far as the free space has fallen, because a datanode may
+	// report old files late.
+	if use.Own > d.last.Own && use.Free < d.last.Free {
 		d.written += min(use.Own-d.last.Own, d.last.Free-use.Free)
 	}
 	if d.last.Metadata > 0 && use.Metadata > d.last.Metadata {
@@ -109,8 +115,9 @@ func (f *ForeignUse) Load(path string) error {
 	return json.Unmarshal(text, &f.saved)
 }
 
-// Save records the shares for the next start, which then waits only for new files of others. It writes only after a
-// considerable change, and does not try again after a failure.
+// Save writes to a file how much of each disk the store can use. With that file, the next start can tell what other
+// programs have taken lately from what they have had for long. Save writes only after a considerable change, and does
+// not try again after a failure.
 func (f *ForeignUse) Save(path string) error {
 	shares := f.changedShares()
 	if shares == nil {
@@ -123,13 +130,15 @@ func (f *ForeignUse) Save(path string) error {
 	return atomicfile.ReplaceFile(path, text, atomicfile.Sync)
 }
 
-// changedShares returns the new content of the file, or nil if the old content is close enough.
+// changedShares returns how many bytes of each disk the store can use, and remembers the result as saved. It returns
+// nil if all values are close to the saved ones.
 func (f *ForeignUse) changedShares() map[string]uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	shares := map[string]uint64{}
 	maps.Copy(shares, f.saved) // some disks may not have reported yet
 	for name, d := range f.disks {
+		// What other programs have taken only lately still counts as usable.
 		share := d.last.share() + d.taken()
 		difference := max(share, shares[name]) - min(share, shares[name])
 		if difference > diskspace.Negligible(share) {

@@ -55,14 +55,15 @@ func (s *Service) deleteFork(ctx context.Context, b bucket) (bool, error) {
 	return madeProgress, err
 }
 
-// nextDeletion returns the next request needed to delete a fork, or nil if the fork is gone or has object lock. If
-// a new bucket takes the fork's name in the meantime, the request cannot affect that bucket unless it is empty.
+// nextDeletion returns the next request needed to delete a fork: for its versions, then for its uploads, and last for
+// the bucket. The result is nil if the fork is gone or has object lock.
 func nextDeletion(tx *table.Txn, b bucket) *ompb.Request {
 	ref := b.ref()
 	info := state.Read(tx, ompb.New(&ompb.GetBucket{Ref: ref})).GetBucket()
 	if info.GetId() != b.id || info.ObjectLock != nil {
 		return nil
 	}
+	// A new bucket may take the fork's name before the request is applied. The generations protect its objects.
 	var keys []*ompb.KeyToDelete
 	for _, v := range state.Read(tx, ompb.New(&ompb.ListVersions{Ref: ref})).GetVersions().GetVersions() {
 		keys = append(keys, &ompb.KeyToDelete{

@@ -85,9 +85,11 @@ func New(cfg Config, log zerolog.Logger, node Log, clock Clock, freeSpace func()
 	}
 }
 
-// Batch does a round if it is due, see Round. The leader calls it at each interval.
+// Batch does one round of the background work, and reports whether there is more to do at once. The leader calls it at
+// each interval.
 func (s *Service) Batch(ctx context.Context) (more bool, err error) {
-	// With thousands of buckets, some intervals are skipped (see bucketsPerStep), unless the store is about to be full.
+	// A round reads all histories. So with thousands of buckets, s.steps intervals are skipped after each round, unless
+	// the store is about to be full. s.resting counts them down.
 	if s.resting > 0 && !s.freeSpace().endsSoon() {
 		s.resting--
 		return false, s.Configure(ctx)
@@ -98,8 +100,8 @@ func (s *Service) Batch(ctx context.Context) (more bool, err error) {
 	return more, err
 }
 
-// Configure writes this om's default undo window to the raft log, unless the metadata already has that value.
-// An om that merely lacks the setting must not erase the history that another om was told to keep.
+// Configure writes this om's setting for the store's undo window to the raft log, unless the metadata already has that
+// value.
 func (s *Service) Configure(ctx context.Context) error {
 	var all *ompb.ClusterHistory
 	err := s.node.View(func(tx *table.Txn) error {
@@ -111,6 +113,7 @@ func (s *Service) Configure(ctx context.Context) error {
 	}
 	want := &ompb.ConfigureHistory{DefaultWindowNs: int64(s.cfg.Window)}
 	stored := all.GetDefaultWindowNs()
+	// An om that merely lacks the setting must not erase the history that another om was told to keep.
 	defaultWouldShorten := s.cfg.WindowIsDefault && stored > want.DefaultWindowNs
 	if stored == want.DefaultWindowNs || defaultWouldShorten {
 		return nil
@@ -122,12 +125,12 @@ func (s *Service) Configure(ctx context.Context) error {
 // bucket is the history of a bucket at the beginning of a round.
 type bucket struct {
 	*ompb.BucketHistory
-	id   uint64
-	next uint64 // raft index of the oldest removal that may expire; 0: there is none
-	due  uint64 // removals up to this raft index have left the window
+	id          uint64
+	nextRemoval uint64 // raft index of the oldest removal that may expire; 0: there is none
+	dueUpTo     uint64 // removals up to this raft index have left the window
 
 	// These fields are set only if the bucket has past versions.
-	first       uint64 // raft index of the first removal of the last day within the window; 0: there is none
+	firstRecent uint64 // raft index of the first removal of the last day within the window; 0: there is none
 	path        string // such as /s3v/photos
 	quota       uint64 // in bytes, see state.SpaceQuota
 	unprotected uint64 // see byUnprotected
@@ -152,7 +155,7 @@ type agenda struct {
 	buckets            []bucket
 	applied            uint64
 	dayAgo             uint64 // raft index a day ago; 0: unknown
-	old                uint64 // versions written up to this raft index may be older than a day; 0: unknown
+	oldUpTo            uint64 // versions written up to this raft index may be older than a day; 0: unknown
 	paused             bool   // om's disk has no space for forks and scheduled snapshots
 	restored           bool   // the store is paused after a restore, so nothing expires by its age
 	pointsInTimeBefore int64  // the points in time before this time expire; 0: none do
@@ -176,6 +179,7 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 	a.paused = a.space.MetadataFull || a.restored
 	s.noteBuckets(a.buckets)
 	var errs []error
+	// note collects the results of each kind of work. Work that has failed is not repeated at once.
 	note := func(again bool, err error) {
 		if again && err == nil {
 			more = true
@@ -183,12 +187,13 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 		errs = append(errs, err)
 	}
 	note(s.shrink(ctx, a))
+	// Nothing more can be evicted up to this raft index. Only now may a full store refuse the writers that wait.
 	if !more {
 		s.examined.Store(a.applied)
 	}
 	note(s.watch(ctx, a))
 	for _, b := range a.buckets {
-		hasDueVersions := b.next != 0 && b.next <= b.due
+		hasDueVersions := b.nextRemoval != 0 && b.nextRemoval <= b.dueUpTo
 		if hasDueVersions && !a.restored {
 			note(s.pages(ctx, b, s.expireDue))
 		}
@@ -203,6 +208,7 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 		}
 	}
 	if a.pointsInTimeBefore != 0 && !a.restored {
+		// Only the next round can tell whether further pages are due.
 		note(true, s.expirePointsInTime(ctx, a.pointsInTimeBefore))
 	}
 	return more, errors.Join(errs...)
@@ -236,23 +242,27 @@ func (s *Service) PastBytes(tx *table.Txn) (sum uint64) {
 	return sum
 }
 
-// readAgenda reads the histories of all buckets.
+// readAgenda reads the histories of all buckets, and computes the raft indexes up to which past versions may expire or
+// be evicted in this round.
 func (s *Service) readAgenda(tx *table.Txn) agenda {
 	all := table.ClusterHistory.Get(tx, nil)
 	ends := s.windowEnds(tx)
 	a := agenda{applied: tx.Index(), dayAgo: ends.index(state.Guarded)}
 	longest := max(s.cfg.Window, state.Guarded)
+	// There are two indexes for "a day ago", because the clock is uncertain. a.dayAgo allows eviction, and so uses the
+	// earliest possible time. a.oldUpTo protects versions, and so uses the latest.
 	oldNs := s.clock.Now().Latest.Add(-state.Guarded).UnixNano()
-	a.old = state.IndexAt(tx, oldNs)
+	a.oldUpTo = state.IndexAt(tx, oldNs)
 	a.restored = state.Paused(tx)
 	for row, h := range table.Histories.Scan(tx, nil, nil) {
 		window := state.Window(all, h)
-		b := bucket{BucketHistory: h, id: binary.BigEndian.Uint64(row), due: ends.index(window)}
+		b := bucket{BucketHistory: h, id: binary.BigEndian.Uint64(row), dueUpTo: ends.index(window)}
 		if h.Objects > 0 {
-			b.next = state.NextRemoval(tx, b.id, h.SweptTo)
-			b.first = b.next // unless that removal is older than a day, or has left the window
-			if old := max(a.dayAgo, b.due); b.next != 0 && b.next <= old {
-				b.first = state.NextRemoval(tx, b.id, table.RemovalKey(b.id, old+1, 0))
+			b.nextRemoval = state.NextRemoval(tx, b.id, h.SweptTo)
+			// firstRecent is the first removal that is both younger than a day and inside the undo window.
+			b.firstRecent = b.nextRemoval
+			if old := max(a.dayAgo, b.dueUpTo); b.nextRemoval != 0 && b.nextRemoval <= old {
+				b.firstRecent = state.NextRemoval(tx, b.id, table.RemovalKey(b.id, old+1, 0))
 			}
 			info := state.BucketOf(tx, h)
 			b.path = state.BucketPath(info)
@@ -263,6 +273,7 @@ func (s *Service) readAgenda(tx *table.Txn) agenda {
 		a.buckets = append(a.buckets, b)
 		longest = max(longest, window)
 	}
+	// The rows that map times to raft indexes must outlive the longest window.
 	a.pointsInTimeBefore = ends.pointsInTime(longest)
 	return a
 }

@@ -66,8 +66,10 @@ func (s *Service) watch(ctx context.Context, a agenda) (more bool, err error) {
 			if !s.watches(b) {
 				continue
 			}
+			// A bucket keeps its progress from the last round. Buckets that are no longer watched drop out of the new
+			// map.
 			w := cmp.Or(s.watched[b.id], newWatched())
-			w.read(tx, b, a.old, now)
+			w.read(tx, b, a.oldUpTo, now)
 			all[b.id] = w
 			more = more || w.More
 			changes, learned := w.massChanges(tx, b, since)
@@ -85,6 +87,7 @@ func (s *Service) watch(ctx context.Context, a agenda) (more bool, err error) {
 	s.massChanges.Store(&found)
 	for _, note := range notes {
 		if _, failed := s.node.Change(ctx, ompb.New(note)); failed != nil {
+			// The next round tries again.
 			all[note.BucketId].unsaved = true
 			err = failed
 		}
@@ -102,19 +105,21 @@ func (s *Service) watches(b bucket) bool {
 	if young || ignored {
 		return false
 	}
-	// A change of half the least size raises no alarm, but can become a routine.
+	// b.Objects counts past versions. Half of a mass change raises no alarm, but must be seen: it can become a routine,
+	// which excuses later changes of twice its size.
 	isLargeEnough := b.Objects >= leastMassChange/2
 	isExpiringFork := b.ExpiresNs != 0
 	return isLargeEnough && !isExpiringFork
 }
 
-// read adds a page of new removals to the change sets, the series and the slow changes. Deletions that complete a
-// rename do not count. old is the raft index of a day ago; later versions are too young for the slow changes.
-func (w *watched) read(tx *table.Txn, b bucket, old uint64, now time.Time) {
+// read adds a page of new removals to the three detectors of mass changes: the change sets, the series and the slow
+// changes. Deletions that complete a rename do not count. dayAgo is the raft index of a day ago; later versions are too
+// young for the slow changes.
+func (w *watched) read(tx *table.Txn, b bucket, dayAgo uint64, now time.Time) {
 	count := func(r *ompb.Removal, index uint64, original *ompb.KeyInfo) {
 		delete(w.fresh, original.GetSerial()) // so that the loss of a renamed object counts only once
 		w.series.add(r, original.GetAddedIndex(), index)
-		if original.GetAddedIndex() <= old {
+		if original.GetAddedIndex() <= dayAgo {
 			w.slow.add(r, original)
 		}
 	}
@@ -125,10 +130,12 @@ func (w *watched) read(tx *table.Txn, b bucket, old uint64, now time.Time) {
 		deleted := table.Past.Get(tx, past)
 		isRename := w.renames.recognize(tx, b.id, deleted)
 		if isRename {
+			// Watch the copy for a short time: if it is overwritten within a second, that leaves no removal.
 			w.fresh.add(rename{r, index, deleted}, now)
 		}
 		return !isRename
 	}
+	// New removals show in the totals of the history.
 	hasChanged := w.objects != b.Objects || w.bytes != b.Bytes
 	if hasChanged || w.More {
 		state.FindChangeSets(tx, b.id, &w.ChangeSetList, isLoss, func(r *ompb.Removal, index uint64, past []byte) {
@@ -139,7 +146,8 @@ func (w *watched) read(tx *table.Txn, b bucket, old uint64, now time.Time) {
 		w.bytes = b.Bytes
 		w.unsaved = true
 	}
-	if !w.More { // all removals are read, so a copy that is gone was overwritten without leaving one
+	// All removals are read. If a watched copy is gone anyway, the rename was a loss after all.
+	if !w.More {
 		for _, lost := range w.fresh.withoutCopy(tx, b.id, now) {
 			count(lost.removal, lost.index, lost.deleted)
 		}
@@ -157,6 +165,8 @@ func (w *watched) massChanges(tx *table.Txn, b bucket, since int64) (found []str
 	report := func(changeSets []*ompb.ChangeSet, advice string) {
 		for _, a := range changeSets {
 			if !isMass(a) {
+				// A change without an alarm excuses others only after a delay. Otherwise an attacker could work up to
+				// deleting everything within minutes.
 				known = known.with(a, routineDelay)
 				continue
 			}
@@ -170,12 +180,14 @@ func (w *watched) massChanges(tx *table.Txn, b bucket, since int64) (found []str
 			known = known.with(a, 0)
 		}
 	}
-	// A whole series also counts temporary objects, which add up without a limit.
+	// First come the bursts. The other change sets are left out, because they also count temporary objects.
 	bursts := slices.DeleteFunc(state.ChangeSets(&w.ChangeSetList), func(a *ompb.ChangeSet) bool { return !a.IsBurst })
 	report(bursts, "")
+	// Second come the longer series, unless an alarming burst makes up most of one.
 	report(w.series.besides(alarming), " in several steps (undo that with --at and --by)")
 	w.series.forget(since)
-	dayAgo := since + int64(massChangeShown-state.Guarded) // since is massChangeShown ago
+	// Third comes each user's sum over a day. since plus massChangeShown is the present, and Guarded is a day.
+	dayAgo := since + int64(massChangeShown-state.Guarded)
 	for _, a := range w.slow.sums(dayAgo) {
 		isAlarming := isMass(a) && !known.excuse(a)
 		isNews := a.LastNs >= since && !shown[a.User]
@@ -186,10 +198,12 @@ func (w *watched) massChanges(tx *table.Txn, b bucket, since int64) (found []str
 		a.LastIndex = tx.Index()
 		known = known.with(a, routineDelay)
 	}
+	// The new routines were appended to the stored ones.
 	return found, known[len(b.Routines):]
 }
 
-// newJudge returns isMassChange with a cache. Only the verdicts that the function is asked for stay in the cache.
+// newJudge returns a function that reports whether a change set is a mass change. It reuses the verdicts of the last
+// round, and carries over only those that are asked for again. A positive verdict stands even if the bucket grows.
 func (w *watched) newJudge(tx *table.Txn, b bucket) func(*ompb.ChangeSet) bool {
 	earlier := w.verdicts
 	w.verdicts = map[changeSetID]*verdict{}
@@ -197,9 +211,10 @@ func (w *watched) newJudge(tx *table.Txn, b bucket) func(*ompb.ChangeSet) bool {
 		if a.Objects() < leastMassChange {
 			return false
 		}
-		id := changeSetID{a.User, a.FirstIndex, slices.Contains(w.series.large, a)}
+		id := changeSetID{user: a.User, index: a.FirstIndex, isSeries: slices.Contains(w.series.large, a)}
 		v := earlier[id]
-		if v == nil || a.Objects() < v.objects { // the sum of a day falls again
+		// A user's sum over the last day shrinks as old hours drop out, and is then judged afresh.
+		if v == nil || a.Objects() < v.objects {
 			v = &verdict{}
 		}
 		w.verdicts[id] = v
@@ -215,19 +230,21 @@ func (w *watched) newJudge(tx *table.Txn, b bucket) func(*ompb.ChangeSet) bool {
 // isMassChange reports whether a change set has changed a third of the keys of a bucket. For lifecycle
 // rules, the threshold is nine tenths.
 func isMassChange(tx *table.Txn, b bucket, a *ompb.ChangeSet) bool {
-	// most is how many keys may be left. Before the change, the bucket also had the deleted ones. For example, the
-	// deletion of 100 keys is a mass change if at most 200 remain.
-	most := 3*a.Objects() - a.Deleted
+	// maxLeft is how many keys the bucket may have now. Before the change, it may have had three times the changed
+	// ones. For example, the deletion of 100 keys is a mass change if at most 200 remain.
+	maxLeft := 3*a.Objects() - a.Deleted
 	if a.User == ompb.LifecycleActor {
-		most = a.Objects() / 9
+		// If nine tenths are gone, one key is left for every nine deleted ones.
+		maxLeft = a.Objects() / 9
 	}
 	info := state.BucketOf(tx, b.BucketHistory)
-	if state.BucketUsage(tx, info).Objects <= most {
+	if state.BucketUsage(tx, info).Objects <= maxLeft {
 		return true
 	}
 	if info.Versioning == "" {
 		return false
 	}
 	// The usage includes noncurrent versions, so the current ones have to be counted.
-	return most > maxCounted || table.Keys.Iter(tx, table.U64(b.id)).Count(int(most)+1) <= int(most)
+	// A change so large that counting would take too long is a mass change in any case.
+	return maxLeft > maxCounted || table.Keys.Iter(tx, table.U64(b.id)).Count(int(maxLeft)+1) <= int(maxLeft)
 }

@@ -20,11 +20,13 @@ func (r *renames) recognize(tx *table.Txn, bucket uint64, deleted *ompb.KeyInfo)
 	if deleted == nil || deleted.DeleteMarker {
 		return false
 	}
+	// An empty object has no blocks that would lead to its copy. So look where the last rename would have put it.
 	if deleted.Size == 0 {
 		return r.hasMovedAlong(tx, bucket, deleted)
 	}
 	key := state.CurrentCopy(tx, bucket, deleted)
 	if key != "" {
+		// Remember the rename for empty objects: "old/a" to "new/a" gives "old" and "new".
 		r.from, r.to = withoutCommonSuffix(deleted.Key, key)
 	}
 	return key != ""
@@ -69,7 +71,8 @@ func (f freshRenames) add(r rename, now time.Time) {
 	}
 }
 
-// withoutCopy returns the renames whose copies are gone, the oldest first. It forgets those that are no longer fresh.
+// withoutCopy returns the renames whose object no longer exists under its new name, the oldest first. A rename is
+// watched only briefly, so the call also forgets those whose time is over.
 func (f freshRenames) withoutCopy(tx *table.Txn, bucket uint64, now time.Time) (lost []rename) {
 	for serial, r := range f {
 		if state.CurrentCopy(tx, bucket, r.deleted) == "" {

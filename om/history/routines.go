@@ -18,7 +18,8 @@ const (
 // routines are the large changes that the users of a bucket have made before.
 type routines []*ompb.Routine
 
-// excuse reports whether the user of a change set has made an earlier change of more than half its size.
+// excuse reports whether a change set needs no alarm, because its user has made an earlier change of more than half its
+// size, which nobody has undone.
 func (rs routines) excuse(a *ompb.ChangeSet) bool {
 	return slices.ContainsFunc(rs, func(r *ompb.Routine) bool {
 		if r.User != a.User || r.UndoneNs != 0 {
@@ -34,7 +35,8 @@ func (rs routines) excuse(a *ompb.ChangeSet) bool {
 	})
 }
 
-// with adds a change set that excuses others after the delay, unless a recent record says about the same.
+// with returns the routines with a new one for the change set a. Once the delay has passed, the new routine keeps
+// similar changes by that user from raising the alarm. Nothing is added if a recent routine covers the change set.
 func (rs routines) with(a *ompb.ChangeSet, delay time.Duration) routines {
 	next := &ompb.Routine{User: a.User, Objects: a.Objects(), FirstIndex: a.FirstIndex, LastIndex: a.LastIndex,
 		FromNs: a.FirstNs + int64(delay)}
@@ -47,10 +49,12 @@ func (rs routines) with(a *ompb.ChangeSet, delay time.Duration) routines {
 		}
 		age := time.Duration(next.FromNs - r.FromNs)
 		isRecent := age >= 0 && age < routineRenewed
+		// The new change may be up to a quarter larger.
 		aboutAsLarge := r.Objects+r.Objects/4 >= next.Objects
 		return isRecent && aboutAsLarge
 	})
-	if known || next.Objects < leastMassChange/2 { // a routine excuses only up to twice its size
+	// A routine excuses changes of up to twice its size, so one below half of a mass change would be useless.
+	if known || next.Objects < leastMassChange/2 {
 		return rs
 	}
 	return append(rs, next)

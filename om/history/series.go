@@ -17,7 +17,8 @@ type series struct {
 	large  []*ompb.ChangeSet          // that may be a mass change or a routine, the oldest first
 }
 
-// add counts a removal that was made at a raft index. The bucket got the object at the index added.
+// add counts a removal in the series of its user, or begins a new series if the user has paused. index is the raft
+// index of the removal, and added is the one at which the bucket got the object.
 func (s *series) add(r *ompb.Removal, added, index uint64) {
 	user := ompb.UserName(r.User)
 	a := s.latest[user]

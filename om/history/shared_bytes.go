@@ -31,12 +31,13 @@ type sharing struct {
 	again    time.Time           // the earliest beginning of the next measurement
 }
 
-// MeasureSharing does a page of the measurement if one is due, and reports whether more pages follow. It must not run
-// concurrently with itself.
+// MeasureSharing measures how many bytes the histories share with other objects, and how many an eviction would free.
+// Each call does one page, if a measurement is running or due, and reports whether more follow. Calls must not overlap.
 func (s *Service) MeasureSharing(context.Context) (more bool, err error) {
 	m := &s.sharing
 	err = s.node.View(func(tx *table.Txn) error {
 		old := state.IndexAt(tx, s.clock.Now().Latest.Add(-state.Guarded).UnixNano())
+		// The result changes with each write, and also when versions become a day old, which protects them.
 		hasChanged := tx.Index() != m.index || old != m.old
 		isDue := hasChanged && !time.Now().Before(m.again)
 		if len(m.pending) == 0 && isDue {
@@ -54,11 +55,13 @@ func (s *Service) MeasureSharing(context.Context) (more bool, err error) {
 	if len(m.pending) == 0 && m.shared != nil { // a measurement has just ended
 		result := m.shared
 		s.shared.Store(&result)
+		// The pause before the next measurement grows with the number of rows that this one has read.
 		*m = sharing{index: m.index, old: m.old, again: time.Now().Add(time.Duration(m.examined) * restPerRow)}
 	}
 	return len(m.pending) > 0, nil
 }
 
+// begin starts a measurement, and queues every bucket whose history has bytes. old is the raft index of a day ago.
 func (m *sharing) begin(tx *table.Txn, old uint64) {
 	*m = sharing{index: tx.Index(), old: old, shared: map[uint64]measured{}}
 	for row, h := range table.Histories.Scan(tx, nil, nil) {
@@ -70,6 +73,7 @@ func (m *sharing) begin(tx *table.Txn, old uint64) {
 	}
 }
 
+// addPage measures the next page of the first pending bucket, and adds the result to that bucket's sums.
 func (m *sharing) addPage(tx *table.Txn) {
 	bucket := m.pending[0]
 	page := state.MeasureSharing(tx, bucket, m.old, m.from)
@@ -92,7 +96,8 @@ func (s *Service) OwnBytes(bucket, total uint64) uint64 {
 	return total - min(total, (*shared)[bucket].shared)
 }
 
-// noteEvictable computes the result of Evictable.
+// noteEvictable updates the estimate of how many bytes an eviction could free, from the last measurement. The estimate
+// is 0 while the clock is unreliable, or while other programs have taken the space.
 func (s *Service) noteEvictable(a agenda) {
 	var sum uint64
 	mayEvict := !a.space.WaitsForOthers() && s.clock.Good()

@@ -52,9 +52,11 @@ func (s *Service) shrink(ctx context.Context, a agenda) (more bool, err error) {
 	if excess := space.Excess(bytes, space.expected()); excess > 0 && space.Capacity > 0 {
 		return s.evictForSpace(ctx, a, &demand{where: "the datanodes", left: excess}, space.Own())
 	}
+	// fit is how many past versions the free space of om's disk allows.
 	if fit := space.Metadata / rowBytes; objects > fit {
 		return s.evictForSpace(ctx, a, &demand{where: "the metadata disk", rows: true, left: objects - fit}, fit)
 	}
+	// Space is not short, so no bucket has to be named as holding on to its history.
 	s.held.Store(nil)
 	return s.keepBudgets(ctx, a, bytes)
 }
@@ -82,12 +84,14 @@ func worthEvicting(buckets []bucket, d *demand, capacity uint64) []bucket {
 	return buckets
 }
 
-// evictForSpace evicts past versions in three stages. First come unprotected versions, starting with the
-// bucket that has the most. Next come the versions that undos have replaced, which are what fills the
-// disks after an attack. Originals younger than a day come last.
+// evictForSpace evicts past versions in three stages. First come unprotected versions, starting with the bucket that
+// has the most. Next come the versions that undos have replaced, which are what fills the disks after an attack.
+// Originals younger than a day come last. (The originals are what a bucket had before its first removal of the last
+// day.)
 func (s *Service) evictForSpace(ctx context.Context, a agenda, d *demand, capacity uint64) (more bool, err error) {
 	buckets := worthEvicting(a.buckets, d, capacity)
 	order := buckets
+	// With d.rows, om's disk is short, and the number of versions matters. Otherwise the datanodes need bytes.
 	if !d.rows {
 		if order, err = s.byUnprotected(buckets); err != nil {
 			return false, err
@@ -99,6 +103,7 @@ func (s *Service) evictForSpace(ctx context.Context, a agenda, d *demand, capaci
 		}
 	}
 	for _, b := range order {
+		// Without a reliable clock, the originals are not known, and this stage could evict them.
 		if !s.clock.Good() {
 			break
 		}
@@ -114,23 +119,28 @@ func (s *Service) evictForSpace(ctx context.Context, a agenda, d *demand, capaci
 	if !d.rows && staysFull { // the last measurement may still promise evictable space
 		s.evictable.Store(0)
 	}
-	if !d.rows && a.space.expected() >= a.space.KeptFree() { // the demand was only a precaution, so Held names nothing
+	// If enough space is free or on its way, the demand was only a precaution. No bucket is then reported as holding on
+	// to its history.
+	if !d.rows && a.space.expected() >= a.space.KeptFree() {
 		buckets = nil
 	}
 	s.noteHeld(buckets)
 	return false, nil
 }
 
-// dropYoung evicts originals that are younger than a day, starting with the short-lived ones. They
-// could be newly imported data that ransomware is overwriting. On the datanodes, eviction therefore
-// stops as soon as writes can continue, however slowly. Only a bucket that has proved to be a cache
-// gives up its originals to spare the writers a wait.
+// dropYoung is the last resort of eviction. It drops originals (what a bucket had before its recent removals) that are
+// younger than a day, the short-lived ones first. They could be newly imported data that ransomware is overwriting, so
+// it frees only as much as lets writes continue. stop is true after a full page or once the demand is met.
 func (s *Service) dropYoung(ctx context.Context, a agenda, buckets []bucket, d *demand) (stop bool, err error) {
 	wanted := a.space.KeptFreeOfOriginals()
+	// The space that is being freed counts as free already.
 	lacking := wanted - min(wanted, a.space.expected()+d.freed)
 	switch {
-	case d.rows: // on om's disk, the whole demand stands
-	case lacking == 0 && a.space.Free == 0: // enough space is on its way, but writers wait for it: only caches yield
+	case d.rows:
+		// Space is short on om's disk, not on the datanodes, so the demand is not reduced.
+	case lacking == 0 && a.space.Free == 0:
+		// Enough space is on its way, but writers have to wait for it. Only caches lose originals to shorten that wait.
+		// A bucket counts as a cache once eviction has taken as much from it as the store holds.
 		buckets = slices.DeleteFunc(slices.Clone(buckets), func(b bucket) bool {
 			return s.ledgerOf(b).evicted < a.space.TurnoverOfCache()
 		})
@@ -140,7 +150,7 @@ func (s *Service) dropYoung(ctx context.Context, a agenda, buckets []bucket, d *
 	if d.left == 0 {
 		return false, nil
 	}
-	if a.old == 0 || !s.clock.Good() { // young originals cannot be told from old ones
+	if a.oldUpTo == 0 || !s.clock.Good() { // young originals cannot be told from old ones
 		return false, nil
 	}
 	for _, b := range buckets {
@@ -153,11 +163,12 @@ func (s *Service) dropYoung(ctx context.Context, a agenda, buckets []bucket, d *
 	return false, nil
 }
 
-// noteHeld computes the result of Held.
+// noteHeld records the buckets that keep their history although space is short. Each is written as the arguments of
+// "ozone sh bucket purge-history", with which an administrator can free that space.
 func (s *Service) noteHeld(buckets []bucket) {
 	var held, forks []string // forks come last: their histories are mostly bytes that their sources still need
 	for _, b := range buckets {
-		if b.next == 0 { // the bucket has no past version that could expire
+		if b.nextRemoval == 0 { // the bucket has no past version that could expire
 			continue
 		}
 		if b.Deleted != nil {

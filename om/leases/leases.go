@@ -63,7 +63,8 @@ func New(now time.Time, guestFile string) *Board {
 	return b
 }
 
-// Lease answers a request. The caller has confirmed, after the request arrived, that it leads.
+// Lease grants, renews or releases the lease on a job, and keeps the holder's report. The caller must have confirmed,
+// after the request arrived, that it leads.
 func (b *Board) Lease(now time.Time, r *ompb.LeaseJob) (*ompb.JobLease, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -79,6 +80,7 @@ func (b *Board) Lease(now time.Time, r *ompb.LeaseJob) (*ompb.JobLease, error) {
 	if j.holder != r.Holder && b.mayHaveHolder(now, j, r) {
 		return &ompb.JobLease{}, nil // without a period, this is a refusal
 	}
+	// A lease of another process is noted on disk first, so that om still respects it after a restart.
 	if err := b.noteGuests(now, r); err != nil {
 		return nil, ozerr.Wrap(ozerr.Unavailable, err, "record the lease on job %s", r.Job)
 	}
@@ -101,10 +103,12 @@ func (b *Board) mayHaveHolder(now time.Time, j *job, r *ompb.LeaseJob) bool {
 	}
 	// The leases of the previous leader are unknown, and last for one period. Their holders may renew them.
 	inFirstPeriod := now.Before(b.began.Add(Period))
+	// r.Held says that the sender is such a holder.
 	if !inFirstPeriod || r.Held {
 		return false
 	}
-	// om's own process waits only if another process may have had a lease.
+	// The earlier leases of om's own process have ended with its restart. So that process waits only while another one
+	// (a guest) may still have a lease.
 	return !r.OwnProcess || now.Before(b.guestUntil)
 }
 
@@ -130,7 +134,8 @@ func (b *Board) noteGuests(now time.Time, r *ompb.LeaseJob) error {
 	return nil
 }
 
-// note keeps a report. One without an age leaves the age of the last one, which goes on growing.
+// note keeps a holder's report. The age in a report says how far the job lags: everything older is done. Without an
+// age, the last one goes on growing.
 func (j *job) note(now time.Time, r *ompb.JobReport) {
 	if r == nil {
 		return
@@ -169,6 +174,8 @@ func (b *Board) Status(now time.Time) (all []*ompb.JobStatus) {
 		if j.report == nil {
 			continue
 		}
+		// The job has done everything before j.since. If it has never been complete, j.since is when it was first seen:
+		// that can make the job late, but is not reported as its age.
 		age := int64(now.Sub(j.since))
 		r := proto.CloneOf(j.report)
 		if j.complete {

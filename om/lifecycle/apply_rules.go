@@ -38,6 +38,7 @@ type expirer struct {
 // errChanged ends a run because the bucket was deleted or has new rules.
 var errChanged = errors.New("the bucket or its rules have changed")
 
+// run applies the rules of one bucket: it deletes the due versions, and then aborts the due uploads.
 func (x *expirer) run(ctx context.Context) error {
 	err := x.versions(ctx)
 	if err == nil || errors.Is(err, ozerr.DiskFull) { // aborts need no space
@@ -53,9 +54,11 @@ func (x *expirer) run(ctx context.Context) error {
 	return err
 }
 
-// load reads the bucket and, the first time, its rules.
+// load reads the bucket and, the first time, its rules. It returns errChanged if the bucket or its rules are gone, or
+// if the rules were replaced during the run.
 func (x *expirer) load(tx *table.Txn) error {
 	b := state.Read(tx, ompb.New(&ompb.GetBucket{Ref: x.ref})).GetBucket()
+	// This is the raft index at which the rules were last changed, or 0 if there are none.
 	index := b.GetDocuments()[kind]
 	isGone := b.GetId() != x.id || index == 0 // the bucket, or its rules
 	hasNewRules := x.config != nil && index != x.index
@@ -216,6 +219,7 @@ func outcome(r *ompb.DeleteResult, code ozerr.Code) string {
 	case code == ozerr.KeyLocked:
 		return "locked"
 	}
+	// A condition of the deletion has failed, usually because a client has changed the key.
 	return "changed"
 }
 

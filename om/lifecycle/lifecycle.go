@@ -87,6 +87,7 @@ func (s *Service) Round(ctx context.Context, node *raftnode.Node) error {
 	var buckets []*ompb.BucketInfo
 	err := node.View(func(tx *table.Txn) error {
 		for _, b := range table.Buckets.Scan(tx, nil, nil) {
+			// Only buckets with a lifecycle document have rules.
 			if b.Documents[kind] != 0 {
 				buckets = append(buckets, b)
 			}

@@ -18,29 +18,31 @@ type found struct {
 // keeps the last version until the next one shows whether it was the only one of its key.
 type versionRun struct{ last *found }
 
-// next takes the next version of the listing, nil at the end. It returns the previous one, nil if there
-// is none.
+// next takes the next version of a listing, or nil at its end, and returns the previous version, or nil. It lags by one
+// because only the next version shows whether the previous one is the only version of its key. The versions of a key
+// come newest first.
 func (w *versionRun) next(v *ompb.KeyInfo) *found {
-	before := w.last
-	if before != nil {
-		isLastOfKey := v == nil || v.Key != before.info.Key
-		before.only = before.info.Latest && isLastOfKey
+	previous := w.last
+	if previous != nil {
+		isLastOfKey := v == nil || v.Key != previous.info.Key
+		previous.only = previous.info.Latest && isLastOfKey
 	}
 	w.last = nil
 	if v == nil {
-		return before
+		return previous
 	}
 	w.last = &found{info: v}
-	sameKey := before != nil && before.info.Key == v.Key
+	sameKey := previous != nil && previous.info.Key == v.Key
 	if sameKey && !v.Latest {
 		// v became noncurrent when its successor arrived. The successor's date can be too early for that: a renamed
 		// version keeps its date, and the writer of a copy from another store chooses both date and order.
-		successor := before.info
+		successor := previous.info
 		w.last.since = time.Unix(0, max(successor.OrderNs, successor.ModifiedNs, successor.WrittenNs, v.ModifiedNs))
-		w.last.newer = before.newer
-		if !before.info.Latest && !before.info.DeleteMarker {
+		// Rules can keep a number of noncurrent versions, so count those that are newer than v, without delete markers.
+		w.last.newer = previous.newer
+		if !previous.info.Latest && !previous.info.DeleteMarker {
 			w.last.newer++
 		}
 	}
-	return before
+	return previous
 }

@@ -29,7 +29,8 @@ type Budgets struct {
 	users map[string]*rate.Limiter
 }
 
-// Charge returns an error if the user of a change of a setting has used up the budget.
+// Charge deducts the size of a change of settings from its user's daily budget, or returns an error if too little is
+// left. On a full disk, a change costs much more.
 func (b *Budgets) Charge(req *ompb.Request, now time.Time, fullDisk bool) error {
 	user := cmp.Or(req.Actor, req.User)
 	cost := rowBytes + proto.Size(req)
@@ -43,6 +44,7 @@ func (b *Budgets) Charge(req *ompb.Request, now time.Time, fullDisk bool) error 
 	}
 	if b.users[user] == nil {
 		if len(b.users) >= rememberedUsers {
+			// A budget that is full again equals a new one, and so need not be remembered.
 			maps.DeleteFunc(b.users, func(_ string, l *rate.Limiter) bool { return l.TokensAt(now) >= dailyBytes })
 		}
 		b.users[user] = rate.NewLimiter(rate.Every(24*time.Hour/dailyBytes), dailyBytes)

@@ -61,6 +61,7 @@ func (s *Service) ReleaseLocks(ctx context.Context, req *ompb.Request) (*ompb.Re
 			Str("locked_by_key", op.AccessKey).Str("locked_by_user", op.User).
 			Strs("names", names).Str("decision", decision).Msg("audit")
 	}
+	// A store may forbid releases. Counting is allowed even then, so the other cases replace this error.
 	err := s.checkMayRelease()
 	switch {
 	case err != nil && !r.onlyCounts():
@@ -126,7 +127,9 @@ func (r *release) plan(tx *table.Txn, b *ompb.BucketInfo) error {
 // readDefaults reads the history of the bucket's default retention into r.defaults, and notes whether a default that a
 // selected change has set is still in effect.
 func (r *release) readDefaults(tx *table.Txn, b *ompb.BucketInfo) {
-	var first *ompb.SettingChange // of the current unbroken series of selected changes; it has the value before them
+	// first is the first change of the present unbroken run of selected changes, or nil outside such a run.
+	// first.Before is the default to which a release returns.
+	var first *ompb.SettingChange
 	for _, change := range changesOf(tx, b.Id, bucketsetting.ObjectLock, 0) {
 		if change.ByUndo || !r.selects(change.By) {
 			first = nil
@@ -136,17 +139,20 @@ func (r *release) readDefaults(tx *table.Txn, b *ompb.BucketInfo) {
 		hadDefault := change.Before.GetProperty().GetObjectLock().GetMode() != ""
 		r.defaults = append(r.defaults, defaultChange{change.By, hadDefault, first})
 	}
+	// If the history ends within a run, the present default is that of a selected change.
 	earlier := cmp.Or(first.GetBefore().GetProperty().GetObjectLock(), &ompb.ObjectLock{})
 	r.result.DefaultRemains = first != nil && !proto.Equal(earlier, b.ObjectLock)
 }
 
 // addVersion adds v to the page if the release changes its locks.
 func (r *release) addVersion(v *ompb.KeyInfo, pastRow []byte) {
+	// left has the lock changes that remain after the release.
 	left := r.leftOf(v)
 	if slices.EqualFunc(left, v.LockChanges, (*ompb.LockChange).Equal) {
 		return
 	}
-	if pastRow == nil { // a request without a bucket changes past versions
+	// ReplaceLocks names the bucket for live versions, and none for past versions. A page never has both kinds.
+	if pastRow == nil {
 		r.replace.Ref = r.request.Ref
 	}
 	version := &ompb.ReplaceLocks_Version{
@@ -154,6 +160,7 @@ func (r *release) addVersion(v *ompb.KeyInfo, pastRow []byte) {
 	}
 	r.replace.Versions = append(r.replace.Versions, version)
 	r.bytes += proto.Size(version)
+	// The report leaves v out if only records without an effect change, such as "the bucket had no default".
 	if !slices.EqualFunc(r.effective(left), r.effective(v.LockChanges), (*ompb.LockChange).Equal) {
 		r.result.Add(countOf(v, pastRow))
 	}
@@ -182,10 +189,13 @@ func locksAfter(changes []*ompb.LockChange) *ompb.KeyInfo {
 	return v
 }
 
-// leftOf returns the changes of the locks of v as they would be without the selected ones.
+// leftOf returns the lock changes of v that remain after the release: the list as it would be if the selected changes
+// had never been made.
 func (r *release) leftOf(v *ompb.KeyInfo) (left []*ompb.LockChange) {
 	for i, change := range v.LockChanges {
-		// An undo gives its copy the default only for lack of a retention, and the release may bring one back.
+		// A version that an undo restores gets the default retention only if it has no other. If releasing an earlier
+		// change has brought its own retention back, that default is needless. left is shorter than i once a change has
+		// been released.
 		followsReleased := len(left) < i
 		isLaterDefault := len(change.DefaultAt) > 0 && followsReleased
 		needless := isLaterDefault && locksAfter(left).Retention.GetUntilNs() > r.now.UnixNano()
@@ -218,10 +228,13 @@ func (r *release) defaultOf(change *ompb.LockChange) defaultChange {
 // default retention count too, because an attacker's default also decides the locks of honest users' uploads.
 func (r *release) authorsOf(v *ompb.KeyInfo) (authors []*ompb.Author) {
 	for _, change := range v.LockChanges {
-		hasEffect := len(change.DefaultAt) == 0 || change.Retention != nil // otherwise, the bucket had no default
+		// DefaultAt is set if the change comes from the bucket's default. Without a retention, such a change only
+		// records that there was no default.
+		hasEffect := len(change.DefaultAt) == 0 || change.Retention != nil
 		if hasEffect {
 			authors = append(authors, change.By)
 		}
+		// d is the change of the bucket's settings that has chosen that default.
 		d := r.defaultOf(change)
 		if d.by == nil || r.request.SinceNs == 0 {
 			continue
@@ -249,14 +262,14 @@ func (r *release) countByAuthor(v *ompb.KeyInfo, pastRow []byte) {
 	}
 }
 
-// visitPage calls visit for the versions and past versions of a bucket until it returns false, or the page ends. A page
-// stays within one table. visitPage returns where the next page begins, which is the number of a table and the end of a
-// row key, or nil after the last version.
+// visitPage calls visit for a page of a bucket's versions and past versions, until visit returns false. pastRow is nil
+// unless v is a past version. from and the result are page tokens: one byte with the number of a table, and then a row
+// key without its bucket id. The result is nil after the last page.
 func visitPage(tx *table.Txn, bucket uint64, from []byte, visit func(v *ompb.KeyInfo, pastRow []byte) bool) []byte {
 	if len(from) == 0 {
 		from = []byte{0}
 	}
-	const past = 2
+	const past = 2                                                     // the number of table.Past, which is the last
 	tables := []table.KeyTable{table.Keys, table.Versions, table.Past} // in the order in which clients move versions
 	rows := tables[min(from[0], past)]
 	it := rows.Iter(tx, table.U64(bucket))
@@ -295,8 +308,9 @@ func mayBeLocked(v *ompb.KeyInfo, now int64) bool {
 	return isLocked(v)
 }
 
-// checkNothingLocked returns an error if a version of a bucket is locked, or if an undo or a release can bring a lock
-// back. A lock that is added meanwhile holds even without object lock.
+// checkNothingLocked returns an error if object lock must stay on in a bucket: because a version is locked, or an undo
+// or a release can bring a lock back. "It" in the messages is object lock. The search need not be atomic, because a
+// lock that is added meanwhile holds even without object lock.
 func (s *Service) checkNothingLocked(ref *ompb.BucketRef) error {
 	var from []byte
 	began := time.Now()

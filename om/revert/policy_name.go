@@ -9,8 +9,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// checkPolicyName refuses a setting that is a policy for an earlier name of the bucket, from before a link or an
-// undelete. Such a policy would deny nothing.
+// checkPolicyName refuses to restore a policy that names the bucket by an earlier name, from before a link or an
+// undelete. Such a policy would deny nothing. All other settings pass.
 func checkPolicyName(b *ompb.BucketInfo, setting *ompb.Setting) error {
 	var policy struct {
 		Statement oneOrMany[struct{ Resource, NotResource oneOrMany[string] }]

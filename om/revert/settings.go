@@ -52,23 +52,24 @@ func (s step) returnsToDefaultOfOneCopy() bool {
 	return toDefaultOfOne && from.GetReplication() != ompb.ReplicationOne
 }
 
-// withoutUnblocking splits the step of a public access block. The switches that were on come back, and those that are
-// on now stay, because they may be all that keeps the objects private.
+// withoutUnblocking restricts the step that reverts a public access block, so that it only turns switches on. Those
+// that are on now stay, because they may be all that keeps the objects private. If the step would have turned one off,
+// the result has a step that only explains this to the user.
 func (s step) withoutUnblocking() []step {
 	present := s.from.GetProperty().GetPublicAccessBlock()
 	earlier := s.to.GetProperty().GetPublicAccessBlock()
-	both := blockingAll(present, earlier)
-	if proto.Equal(both, blockingAll(earlier)) { // the step turns nothing off
+	union := blockingAll(present, earlier)
+	if proto.Equal(union, blockingAll(earlier)) { // the step turns nothing off
 		return []step{s}
 	}
-	kept := step{SettingsUndo_Step: proto.CloneOf(s.SettingsUndo_Step)}
-	kept.Stays = `an undo turns none of its switches off; "aws s3api put-public-access-block" does that`
-	if proto.Equal(both, present) { // the step turns nothing on
-		return []step{kept}
+	notice := step{SettingsUndo_Step: proto.CloneOf(s.SettingsUndo_Step)}
+	notice.Stays = `an undo turns none of its switches off; "aws s3api put-public-access-block" does that`
+	if proto.Equal(union, present) { // the step turns nothing on
+		return []step{notice}
 	}
-	property := &ompb.SetBucket{Change: &ompb.SetBucket_PublicAccessBlock{PublicAccessBlock: both}}
+	property := &ompb.SetBucket{Change: &ompb.SetBucket_PublicAccessBlock{PublicAccessBlock: union}}
 	s.to = &ompb.Setting{Value: &ompb.Setting_Property{Property: property}}
-	return []step{s, kept}
+	return []step{s, notice}
 }
 
 // blockingAll returns a block with every switch that is on in one of the blocks, which may be nil.
@@ -100,6 +101,7 @@ func (s *Service) UndoSettings(ctx context.Context, req *ompb.Request) (*ompb.Se
 	}
 	for _, step := range p.steps {
 		p.Steps = append(p.Steps, step.SettingsUndo_Step)
+		// Stays has the reason why this setting is only reported, and not reverted.
 		if step.Stays != "" {
 			continue
 		}
@@ -159,6 +161,7 @@ func (p *settingsPlan) addUsers(tx *table.Txn, b *ompb.BucketInfo) error {
 				u.First = change.By
 			}
 			users[change.By.User] = u
+			// The changes of a setting come in a row, so Compact lists each name once.
 			u.Settings = slices.Compact(append(u.Settings, name))
 		}
 	}
@@ -185,10 +188,12 @@ func (p *settingsPlan) addSteps(tx *table.Txn, b *ompb.BucketInfo) error {
 	p.until = resp.GetUndoPlan().UntilIndex
 	oldest := table.ClusterHistory.Get(tx, nil).GetOldestNs()
 	mayHaveExpired := oldest > b.CreatedNs // some changes of the bucket's settings
+	// If the undo goes back further than the history of settings, tell the user from when on changes are known.
 	if mayHaveExpired && p.beginsBefore(tx, oldest) {
 		p.KnownFromNs = oldest
 	}
-	var last []step // object lock and rules of replication prevent the suspension of versioning
+	// Versioning is suspended last, because object lock and rules of replication prevent that until they are reverted.
+	var last []step
 	for _, name := range bucketsetting.Names() {
 		switch s := p.stepFor(tx, name); {
 		case s.to == nil || proto.Equal(s.from, s.to): // nothing to revert
@@ -213,27 +218,31 @@ func (p *settingsPlan) beginsBefore(tx *table.Txn, ns int64) bool {
 	return requested != 0 && requested < ns
 }
 
-// stepFor returns the step that gives a setting its value before the first selected change. If no change is selected,
-// the step only names those of others. Without any change, it has no value.
+// stepFor returns the step that gives a setting its value from before the first change that --by and --until select. If
+// the setting has not changed at all, step.to is nil. If it must not be reverted, Stays has the reason.
 func (p *settingsPlan) stepFor(tx *table.Txn, name string) step {
 	s := step{SettingsUndo_Step: &ompb.SettingsUndo_Step{Setting: name}, from: state.Setting(tx, p.bucket, name)}
-	found := false  // a selected change
-	shared := false // a change that is neither selected nor an undo has followed it
+	// Has the loop seen a selected change, and after it one that is neither selected nor an undo?
+	hasSelected := false
+	changedAgain := false
+
 	for _, change := range changesOf(tx, p.bucket.Id, name, p.at) {
 		user := userOf(change.By)
 		ofUser := p.request.By == "" || p.request.By == user
 		selected := ofUser && change.By.Index() <= p.until
-		isFirstSelected := selected && !found
+		isFirstSelected := selected && !hasSelected
+		// The step begins at the first change, so that others' changes can be reported. It begins anew at the first
+		// selected one.
 		if s.to == nil || isFirstSelected {
 			s.to = change.Before
 			s.ChangedNs = change.By.DateNs
 			s.Users = nil
-			found = selected
+			hasSelected = selected
 		}
 		s.Users = addName(s.Users, user, usersOfAStep)
 		mustStay := !selected && !change.ByUndo
-		if found && mustStay {
-			shared = true
+		if hasSelected && mustStay {
+			changedAgain = true
 		}
 	}
 	at := p.request.At.GetTimeNs()
@@ -245,9 +254,9 @@ func (p *settingsPlan) stepFor(tx *table.Txn, name string) step {
 		s.Stays = "it is suspended, and cannot be turned off entirely"
 	case s.returnsToDefaultOfOneCopy():
 		s.Stays = `the earlier default was one copy, which only "ozone sh bucket set-replication-config" brings back`
-	case !found:
+	case !hasSelected:
 		s.Stays = "only an undo without --by and --until reverts it"
-	case shared:
+	case changedAgain:
 		s.Stays = "it was changed again, so only an undo without --by and --until reverts it"
 	case s.from.GetProperty().GetObjectOwnership() == "BucketOwnerEnforced":
 		s.Stays = `an undo does not turn ACLs on again; "aws s3api put-bucket-ownership-controls" does that`
@@ -293,7 +302,8 @@ func (s *Service) carryOut(ctx context.Context, req *ompb.Request, step step) er
 	return s.change(ctx, req, property)
 }
 
-// restoreRules sets rules of replication. If one of their targets is gone, it still ends the present rules.
+// restoreRules sets the earlier rules of replication. If they are refused, as when one of their targets is gone, it
+// still removes the present rules, and returns an error that says so.
 func (s *Service) restoreRules(ctx context.Context, req *ompb.Request, rules *ompb.ChangeTargets_Rules) error {
 	set := func(rules *ompb.ChangeTargets_Rules) error {
 		change := &ompb.ChangeTargets_Rules_{Rules: rules}
@@ -306,7 +316,9 @@ func (s *Service) restoreRules(ctx context.Context, req *ompb.Request, rules *om
 	return err
 }
 
-// restoreTargets removes the targets that were added. The history has no secrets, so no target can come back.
+// restoreTargets moves from the present targets of replication (from) towards the earlier ones (to). It removes the
+// added targets. A removed target cannot come back, because the history has no secrets, so the error asks the user to
+// add it.
 func (s *Service) restoreTargets(ctx context.Context, req *ompb.Request, from, to []*ompb.ReplicationTarget) error {
 	lacks := func(all []*ompb.ReplicationTarget, t *ompb.ReplicationTarget) bool {
 		return !slices.ContainsFunc(all, func(other *ompb.ReplicationTarget) bool {

@@ -16,8 +16,8 @@ func keyNameOf(sealed []byte) string {
 	return hex.EncodeToString(sealed[1 : 1+keyNameBytes])
 }
 
-// MissingSecretKey returns the name of the secret key that encrypted the secrets in the state if this om's can
-// decrypt none of them. It is "" if some can be decrypted, if there are none, and if all their secret keys are lost.
+// MissingSecretKey detects that this om has the wrong secret key. If it can decrypt none of the stored secrets, the
+// result is the name of a key that they need, and otherwise "". Keys that are known to be lost are not reported.
 func (s Sealer) MissingSecretKey(tx *table.Txn, lost []string) (missing string) {
 	for _, sealed := range state.Secrets(tx) {
 		switch name := keyNameOf(sealed); {

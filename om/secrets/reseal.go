@@ -12,7 +12,8 @@ import (
 // shownUnreadable is how many of the secrets that cannot be decrypted Reseal names.
 const shownUnreadable = 10
 
-// Reseal answers ResealSecrets. It returns once it has seen a state in which no secret needs a further key.
+// Reseal encrypts all secrets again with the first secret key, so that the further keys can be removed. It returns once
+// it has seen a state in which no secret needs one of those.
 func (s *Service) Reseal(ctx context.Context) (*ompb.Response, error) {
 	result := &ompb.ResealedSecrets{}
 	// With a single key, there is nothing to do. Otherwise repeat, because secrets can change during a round.

@@ -39,6 +39,7 @@ func NewSealer(key []byte, further ...[]byte) (s Sealer, _ error) {
 	if err != nil {
 		return Sealer{}, err
 	}
+	// Each sealed secret carries this name, which identifies its key without revealing it.
 	name := sha256.Sum256(append([]byte("mini-ozone secret key "), key...))
 	s.name = name[:keyNameBytes]
 	s.aead, err = cipher.NewGCM(block)
@@ -80,6 +81,7 @@ func (s Sealer) Seal(user, secret string) []byte {
 
 // Open decrypts the secret of a user. It fails if the secret was encrypted with another secret key.
 func (s Sealer) Open(user string, sealed []byte) (string, error) {
+	// The ciphertext follows a head of one format byte, the name of the key, and the nonce.
 	head := 1 + keyNameBytes + s.aead.NonceSize()
 	if len(sealed) < head || sealed[0] != sealFormat {
 		return "", ozerr.New(ozerr.Internal,
@@ -91,6 +93,7 @@ func (s Sealer) Open(user string, sealed []byte) (string, error) {
 			"the secret of user %s was sealed with another secret key than this metadata server's: "+
 				"all metadata servers need the same file ozone.om.s3.secret.key.file", user)
 	}
+	// The user's name is authenticated too, so that one user's secret cannot be used for another.
 	secret, err := key.Open(nil, sealed[head-s.aead.NonceSize():head], sealed[head:], []byte(user))
 	if err != nil {
 		return "", ozerr.New(ozerr.Internal, "the secret of user %s is damaged", user)

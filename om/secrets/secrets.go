@@ -38,7 +38,8 @@ type Service struct {
 	Node   *raftnode.Node
 }
 
-// Answer answers GetSecret. The response contains the secret in plain text. Logs, rows and errors never do.
+// Answer handles GetSecret, which returns, creates, sets or revokes a user's secret. The response contains the secret
+// in plain text. Logs, rows and errors never do.
 func (s *Service) Answer(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	op := req.GetGetSecret()
 	if s.Sealer.aead == nil {
@@ -50,6 +51,7 @@ func (s *Service) Answer(ctx context.Context, req *ompb.Request) (*ompb.Response
 	case ompb.GetSecret_VERIFY:
 		return s.verifySecret(ctx, op.Name, op.AlsoInactive)
 	case ompb.GetSecret_GET:
+		// Despite its name, GET creates a secret, and fails if the user has one.
 		change.IfNoSecret = true
 		change.SealedSecret = s.Sealer.Seal(op.Name, newSecret())
 	case ompb.GetSecret_SET:
@@ -60,6 +62,7 @@ func (s *Service) Answer(ctx context.Context, req *ompb.Request) (*ompb.Response
 		change.SealedSecret = s.Sealer.Seal(op.Name, op.Secret)
 	case ompb.GetSecret_REVOKE:
 		change.MustExist = true
+		// An empty secret revokes the old one, whereas nil would keep it.
 		change.SealedSecret = []byte{}
 	default:
 		return nil, ozerr.New(ozerr.InvalidRequest, "no such action on secrets: %d", op.Action)
@@ -87,6 +90,7 @@ func checkSecret(secret string) error {
 	return nil
 }
 
+// verifySecret returns the secret of the access key name in plain text, so that a gateway can verify a signature.
 func (s *Service) verifySecret(ctx context.Context, name string, alsoInactive bool) (*ompb.Response, error) {
 	if err := s.Node.ReadIndex(ctx); err != nil {
 		return nil, err

@@ -69,6 +69,7 @@ func iamAccessKey(tx *table.Txn, id string) (*ompb.IAMDocument, *ompb.AccessKey)
 func (c *call) keepSecrets(documents []*ompb.IAMDocument) {
 	for _, d := range documents {
 		for _, k := range d.Keys {
+			// A secret in plain text is never stored.
 			k.Secret = ""
 			if len(k.SealedSecret) > 0 {
 				continue

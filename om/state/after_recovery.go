@@ -33,11 +33,13 @@ func (c *call) resumeFromCopy(r *ompb.ResumeFromCopy) (*ompb.Response, error) {
 			r.Id, Recovery(c.tx))
 	}
 	table.IDs.Put(c.tx, []byte(recoveryRow), table.U64(r.Id))
-	// r.Id is a time. That alone is not enough: with a wrong clock, an earlier recovery may have chosen a later one.
+	// Each counter rises to r.Id, which is the time of the recovery. A wrong clock in an earlier recovery may have put
+	// the counters beyond that time, so they also rise by at least unknownIDs.
 	c.raiseIDs(unknownIDs, r.Id)
 	c.markTargetsUnchecked()
 	var preserve []*ompb.ContainerInfo // collected first, because a scan must not write to its table
 	for _, m := range table.Containers.Scan(c.tx, nil, nil) {
+		// A fenced container accepted no further commits, so this state knows all its blocks.
 		if !m.Fenced {
 			preserve = append(preserve, m)
 		}

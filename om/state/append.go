@@ -29,11 +29,13 @@ func (c *call) appendKey(b *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response,
 	if err := errors.Join(checkDigests(r.Etag, r.Checksums), checkEncryption(b, r.Encryption)); err != nil {
 		return nil, err
 	}
-	if err := c.checkBlocks(r.Blocks, storedSize(r.Encryption, r.Size), false); err != nil {
+	const mayShareBlocks = false
+	if err := c.checkBlocks(r.Blocks, storedSize(r.Encryption, r.Size), mayShareBlocks); err != nil {
 		return nil, err
 	}
 	k := proto.CloneOf(old)
-	if k.Appends == nil { // the first append reads all parts
+	// old may lack its parts. The first append needs them all, to start the hash from which the ETag is continued.
+	if k.Appends == nil {
 		k = c.current(b, r.Key)
 	}
 	p := &ompb.Part{Size: r.Size, Etag: r.Etag, Checksums: r.Checksums, Salt: r.Encryption.GetSalt()}
@@ -86,6 +88,8 @@ func checkAppend(b *ompb.BucketInfo, k *ompb.KeyInfo, r *ompb.CommitKey) error {
 // addPart makes p the last part of k, and returns the parts to add. The first append to an object from a single PUT
 // adds two parts: the original content and p.
 func addPart(k *ompb.KeyInfo, p *ompb.Part) (added []*ompb.Part, err error) {
+	// k.Appends has the number of parts and the state of the ETag's hash. The first append computes them from the
+	// existing content, and later ones only continue them.
 	if k.Appends == nil {
 		if len(k.Parts) == 0 && k.Size > 0 {
 			added = []*ompb.Part{{
@@ -107,6 +111,7 @@ func addPart(k *ompb.KeyInfo, p *ompb.Part) (added []*ompb.Part, err error) {
 		return nil, ozerr.New(ozerr.TooManyParts, "the key has %d parts; a copy of it has one", k.Appends.Parts)
 	}
 	p.Number = k.Appends.Last + 1
+	// For the new CRCs, all earlier content counts as one part, which p follows.
 	k.Checksums = partsums.Join(k.Checksums, &ompb.Part{Size: k.Size, Checksums: k.Checksums}, p)
 	k.Size += p.Size
 	k.Etag, err = partsums.ExtendETag(k.Appends, p)
@@ -116,6 +121,8 @@ func addPart(k *ompb.KeyInfo, p *ompb.Part) (added []*ompb.Part, err error) {
 // withoutAppends truncates k to its content at the raft index at, and returns k, which must have all its
 // blocks and parts. If the truncated object is a multipart object, it loses all checksums except CRCs.
 func withoutAppends(k *ompb.KeyInfo, at uint64) *ompb.KeyInfo {
+	// Each append is one part. The position of the first later append is the number of parts to keep; -1: there is
+	// none.
 	keptParts := appendsAfter(k, at)
 	if keptParts < 0 {
 		return k
@@ -132,7 +139,9 @@ func withoutAppends(k *ompb.KeyInfo, at uint64) *ompb.KeyInfo {
 		cut -= k.Blocks[last].Length
 		k.Blocks = k.Blocks[:last]
 	}
+	// The first part that is cut off has recorded what the object was before.
 	before := k.Parts[keptParts].Before
+	// A renamed or restored version has parts from before its own arrival, and its generation is never lower than that.
 	k.Generation = max(before.Generation, k.AddedIndex)
 	k.ModifiedNs = before.ModifiedNs
 	k.Etag = before.Etag

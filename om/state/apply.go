@@ -21,11 +21,11 @@ type call struct {
 	freed    uint64               // bytes of the blocks that this request has freed
 }
 
-// now returns the date of the request, for rows. Use earliest to decide whether a period has
-// ended, and latest as the start of a new one: a wrong clock can then only make periods longer.
-func (c *call) now() int64      { return c.req.TimeNs }
-func (c *call) earliest() int64 { return cmp.Or(c.req.EarliestNs, c.req.TimeNs) }
-func (c *call) latest() int64   { return cmp.Or(c.req.LatestNs, c.req.TimeNs) }
+// now returns the date of the request, for rows. Use earliestNow to decide whether a period has
+// ended, and latestNow as the start of a new one: a wrong clock can then only make periods longer.
+func (c *call) now() int64         { return c.req.TimeNs }
+func (c *call) earliestNow() int64 { return cmp.Or(c.req.EarliestNs, c.req.TimeNs) }
+func (c *call) latestNow() int64   { return cmp.Or(c.req.LatestNs, c.req.TimeNs) }
 
 // actor returns the user who is named in the history for this request.
 func (c *call) actor() string { return cmp.Or(c.req.Actor, c.req.User) }

@@ -26,8 +26,8 @@ func NameInBackup(b *ompb.BucketInfo) string {
 	return "/" + b.Volume + "/" + b.Name
 }
 
-// ExcludedBuckets returns the buckets, also deleted ones, that have one of the names in S3 or as /volume/bucket. A fork
-// that is being copied needs blocks to which only its source refers, so both are included until the copy is complete.
+// ExcludedBuckets returns the buckets that a backup leaves out: those, also deleted ones, whose name in S3 or whose
+// /volume/bucket is among the names.
 func ExcludedBuckets(tx *table.Txn, names []string) Excluded {
 	if len(names) == 0 {
 		return nil
@@ -38,6 +38,8 @@ func ExcludedBuckets(tx *table.Txn, names []string) Excluded {
 		if !isNamedIn(names, b) {
 			continue
 		}
+		// An unfinished fork needs blocks to which only its source refers. So both stay in the backup until the fork is
+		// copied.
 		if b.Fork == nil && copyingForks(c.history(b)) == 0 {
 			excluded[id] = b
 		}

@@ -120,7 +120,9 @@ func (c *call) removeReference(ref reference, bs, keep []*commonpb.Block) {
 		}
 		table.References.Delete(c.tx, row)
 		r, ok := c.blockRow(id)
-		if !ok || r.refs == 0 { // the count disagrees with the reference rows; see blocks_in_use.go
+		// The block had a reference row, but its count is missing or 0. The rows are inconsistent, so it is not safe to
+		// free the block.
+		if !ok || r.refs == 0 {
 			continue
 		}
 		r.refs--

@@ -56,6 +56,7 @@ func joinUses(tx *table.Txn, rows, references iter.Seq2[[]byte, []byte]) iter.Se
 			if !u.hasRow { // the row is damaged, and tx has failed
 				return
 			}
+			// referenced is the next block that has references. Consume all such blocks up to and including u.
 			for more && !u.before(referenced) {
 				isSameBlock := !referenced.before(u)
 				if isSameBlock {

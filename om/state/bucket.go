@@ -82,6 +82,7 @@ func (c *call) createBucket(r *ompb.CreateBucket) (*ompb.Response, error) {
 	}
 	owner := cmp.Or(r.Owner, c.req.User)
 	if existing := c.bucketWithName(r); existing != nil {
+		// S3 has an error of its own for a bucket that the caller owns already.
 		bothInS3 := r.S3 && existing.S3
 		sameS3Name := bothInS3 && existing.S3Name() == r.Bucket
 		if sameS3Name && existing.Owner == owner {
@@ -218,7 +219,7 @@ func (c *call) deleteBucket(b *ompb.BucketInfo, _ *ompb.DeleteBucket) (*ompb.Res
 	if holdsAny(table.Uploads.Iter(c.tx, table.U64(b.Id))) {
 		return nil, ozerr.New(ozerr.BucketNotEmpty, "bucket %s has open multipart uploads", b.Name)
 	}
-	if err := checkCopied(b); err != nil {
+	if err := checkForkComplete(b); err != nil {
 		return nil, err
 	}
 	v, err := c.volume(b.Volume)
@@ -244,7 +245,7 @@ func holdsAny(it *table.Iter) bool { return it.Count(1) > 0 }
 func (c *call) getBucket(b *ompb.BucketInfo, r *ompb.GetBucket) (*ompb.Response, error) {
 	if !r.Brief {
 		b = proto.CloneOf(b)
-		b.Usage = c.usage(bucketUsage(b))
+		b.Usage = c.usage(bucketUsageRow(b))
 		b.History = c.historyInfo(b)
 	}
 	return bucketResponse(b), nil
@@ -252,7 +253,7 @@ func (c *call) getBucket(b *ompb.BucketInfo, r *ompb.GetBucket) (*ompb.Response,
 
 func (c *call) listBuckets(r *ompb.ListBuckets) (*ompb.Response, error) {
 	list := &ompb.BucketList{}
-	limit := page(r.Limit)
+	limit := pageSize(r.Limit)
 	add := func(b *ompb.BucketInfo) (goOn bool) {
 		ofOtherOwner := r.Owner != "" && b.GetOwner() != r.Owner
 		if b == nil || ofOtherOwner {
@@ -262,7 +263,7 @@ func (c *call) listBuckets(r *ompb.ListBuckets) (*ompb.Response, error) {
 			list.Truncated = true
 			return false
 		}
-		b.Usage = c.usage(bucketUsage(b))
+		b.Usage = c.usage(bucketUsageRow(b))
 		b.History = c.historyInfo(b)
 		b.Acl = groupGrants(b.Acl)
 		list.Buckets = append(list.Buckets, b)

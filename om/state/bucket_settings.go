@@ -10,20 +10,22 @@ import (
 
 // setBucket changes one property of a bucket.
 func (c *call) setBucket(b *ompb.BucketInfo, r *ompb.SetBucket) (*ompb.Response, error) {
-	record := c.watchSettings(b, bucketsetting.Names()...)
+	recordChanges := c.watchSettings(b, bucketsetting.Names()...)
 	if err := c.changeBucket(b, r); err != nil {
 		return nil, err
 	}
 	b.ModifiedNs = c.now()
 	c.putBucket(b)
-	record()
+	recordChanges()
 	return bucketResponse(b), nil
 }
 
+// changeBucket applies the change in r to b. Some cases assign before they check, which is safe because b is a copy
+// that the caller stores only after a success.
 func (c *call) changeBucket(b *ompb.BucketInfo, r *ompb.SetBucket) error {
 	switch change := r.Change.(type) {
 	case *ompb.SetBucket_Versioning:
-		if err := checkCopied(b); err != nil {
+		if err := checkForkComplete(b); err != nil {
 			return err
 		}
 		if change.Versioning == suspended && c.replicatesVersions(b) {
@@ -50,6 +52,7 @@ func (c *call) changeBucket(b *ompb.BucketInfo, r *ompb.SetBucket) error {
 		b.Acl = r.GetAcl()
 		return checkACL(b.Acl)
 	case *ompb.SetBucket_Encryption:
+		// A bucket can block keys of the customer without having a default encryption, so this flag is kept apart.
 		b.BlocksCustomerKeys = change.Encryption.GetBlockCustomerKeys()
 		b.Encryption = change.Encryption
 		if b.Encryption.GetAlgorithm() == "" {

@@ -44,6 +44,7 @@ func (c *call) checkSnapshotName(b *ompb.BucketInfo, name string) error {
 	return nil
 }
 
+// createSnapshot gives a name to the state of a bucket at r.At, and pins that state so that its versions do not expire.
 func (c *call) createSnapshot(b *ompb.BucketInfo, r *ompb.CreateSnapshot) (*ompb.Response, error) {
 	s := &ompb.SnapshotInfo{
 		Name:   cmp.Or(r.Name, time.Unix(0, c.now()).UTC().Format("s20060102-150405.000")),
@@ -54,7 +55,8 @@ func (c *call) createSnapshot(b *ompb.BucketInfo, r *ompb.CreateSnapshot) (*ompb
 	if err = cmp.Or(c.checkSnapshotName(b, s.Name), checkShort(s.Schedule), err); err != nil {
 		return nil, err
 	}
-	if err := c.checkFolderEmpty(b, s.Name); err != nil && s.Schedule == "" { // scheduled names are reserved
+	// Objects in ".snapshot/NAME/" would hide the snapshot. A scheduled snapshot is taken anyway: its name is reserved.
+	if err := c.checkFolderEmpty(b, s.Name); err != nil && s.Schedule == "" {
 		return nil, err
 	}
 	h := c.history(b)
@@ -92,7 +94,7 @@ func (c *call) deleteSnapshot(b *ompb.BucketInfo, r *ompb.DeleteSnapshot) (*ompb
 			s.DeletedBy = c.newAuthor()
 		}
 		stays := max(Window(c.clusterHistory(), c.history(b)), Guarded)
-		return c.putSnapshot(b, s, cmp.Or(s.ExpiresNs, c.latest()+int64(stays)))
+		return c.putSnapshot(b, s, cmp.Or(s.ExpiresNs, c.latestNow()+int64(stays)))
 	}
 	c.setExpiry(b, s, 0) // corrects the count of expiring snapshots
 	h := c.history(b)

@@ -44,6 +44,8 @@ func (c *call) change(b *ompb.BucketInfo, why cause, edits ...edit) error {
 		}
 		c.noteLabels(why, e)
 		c.estimateMetadata(why, e)
+		// Two amounts need no quota: what the usage has already counted as parts of an upload (prepaid), and the
+		// metadata that it takes to delete an object or to restrict access to it.
 		growth = growth.plus(e.growth()).minus(e.prepaid).minus(c.exemptMetadata(b, e))
 	}
 	if why.quota {
@@ -57,14 +59,17 @@ func (c *call) change(b *ompb.BucketInfo, why cause, edits ...edit) error {
 	return nil
 }
 
-// checkEdit returns an error if a limit or a lock forbids the edit.
+// checkEdit returns an error if a limit or a lock forbids the edit. It also reserves the edit's share of the blocks
+// that one raft entry may change.
 func (c *call) checkEdit(b *ompb.BucketInfo, why cause, e *edit) error {
-	if why.inherits { // clients of the fork see this version already, so only the size of the entry can matter
+	// The edit only copies a version to a fork, whose clients see it already. Only a full raft entry can refuse that.
+	if why.inherits {
 		return c.reserveMoves(len(e.new.Blocks) * c.referenceCost(e.key()))
 	}
 	if err := cmp.Or(checkKey(e.key()), c.checkLocks(why, e)); err != nil {
 		return err
 	}
+	// An unfinished fork must get its own copy of the key first. This writes rows, but no client can see that.
 	if err := c.inherit(b, e.key()); err != nil {
 		return err
 	}
@@ -73,6 +78,7 @@ func (c *call) checkEdit(b *ompb.BucketInfo, why cause, e *edit) error {
 			return err
 		}
 	}
+	// An undo must be reversible, so the history has to keep what the undo removes.
 	if why.undo {
 		if err := c.checkKept(b, e.old, c.index); err != nil {
 			return err
@@ -85,13 +91,16 @@ func (c *call) checkEdit(b *ompb.BucketInfo, why cause, e *edit) error {
 func (c *call) checkLocks(why cause, e *edit) error {
 	switch {
 	case why.discards:
+		// The backup has left the content out, so a lock has nothing to protect.
 		return nil
 	case !e.inPlace() || e.appended != nil:
-		return locked(e.old, c.earliest(), e.bypass)
+		// The edit removes the old version, if there is one, or appends to it.
+		return locked(e.old, c.earliestNow(), e.bypass)
 	case why.releases, proto.Equal(e.old.Retention, e.new.Retention):
+		// An administrator's release of locks may weaken any retention.
 		return nil
 	}
-	return checkRetentionChange(e.old.Retention, e.new.Retention, c.earliest(), e.bypass)
+	return checkRetentionChange(e.old.Retention, e.new.Retention, c.earliestNow(), e.bypass)
 }
 
 // checkVacant returns an error if the new version would take the row or the id of a version that stays.
@@ -101,6 +110,7 @@ func (c *call) checkVacant(b *ompb.BucketInfo, e *edit) error {
 		other = c.findByOrder(b, e.key(), orderOf(e.new))
 	}
 	replacesSameID := e.old != nil && e.old.VersionId == e.new.VersionId
+	// An id that om assigns (getsID) is always free, and so is the id of the version that the edit replaces.
 	idMayBeTaken := !e.getsID && !replacesSameID
 	if other == nil && idMayBeTaken {
 		other = c.findExactly(b, e.key(), versionName(e.new))
@@ -116,6 +126,7 @@ func (c *call) checkVacant(b *ompb.BucketInfo, e *edit) error {
 func (c *call) movedBlocks(b *ompb.BucketInfo, e *edit) int {
 	if e.inPlace() {
 		if c.snapshotsLoseTags(b, e) {
+			// The history gets a copy with the old tags, which refers to all blocks.
 			return len(e.old.Blocks)
 		}
 		return len(e.appended.GetBlocks())
@@ -131,6 +142,7 @@ func (c *call) movedBlocks(b *ompb.BucketInfo, e *edit) int {
 
 // commitEdit makes an edit that has been checked, with all its consequences. It cannot fail.
 func (c *call) commitEdit(b *ompb.BucketInfo, why cause, e *edit) {
+	// The old version is usually the newest of its key, which saves the lookup.
 	newest := e.old
 	if !newest.GetLatest() {
 		newest = c.newest(b, e.key())
@@ -141,7 +153,7 @@ func (c *call) commitEdit(b *ompb.BucketInfo, why cause, e *edit) {
 		c.stamp(b, why, e, newest)
 		c.writeVersions(b, why, e, newest)
 	}
-	c.count(b, e.growth())
+	c.countUsage(b, e.growth())
 	if why.replicates || why == byCopy { // a copy is not sent on, but is counted as left out
 		wasNewest := e.old.SameVersion(newest)
 		c.markEdit(b, why, e, wasNewest)
@@ -163,6 +175,7 @@ func (c *call) stamp(b *ompb.BucketInfo, why cause, e *edit, newest *ompb.KeyInf
 		return
 	}
 	v.AddedIndex = c.index
+	// beginPeriod makes the caller the writer, so save the author of a restored version first.
 	v.AddedBy = v.Author()
 	c.beginPeriod(why, v)
 	if v.Serial != 0 { // an undo is restoring an existing version, which keeps its author
@@ -176,14 +189,16 @@ func (c *call) stamp(b *ompb.BucketInfo, why cause, e *edit, newest *ompb.KeyInf
 	v.Origin = cmp.Or(v.Origin, v.Serial)
 	if v.WrittenIndex == 0 {
 		v.WrittenIndex = c.index
-		v.WrittenNs = c.latest()
+		v.WrittenNs = c.latestNow()
 	}
+	// OrderNs sorts the versions of a key. A copy from another store sorts by its original date.
 	v.OrderNs = c.now()
 	if v.Imported {
 		v.OrderNs = v.ModifiedNs
 	}
 	if !e.byDate {
-		// After an append, the date of the newest version is later than its order.
+		// v must become the newest version, whatever the clocks say. The date of the newest version counts too, because
+		// an append raises the date but not the order.
 		v.OrderNs = max(v.OrderNs, newest.GetOrderNs()+1, newest.GetModifiedNs()+1, e.afterNs+1)
 	}
 	if why.replicates && c.replicatesVersions(b) { // targets sort versions by date, and must find the same order

@@ -14,6 +14,8 @@ import (
 // MaxReplacements is the largest number of data keys or secrets that one request replaces.
 const MaxReplacements = 256
 
+// replaceDataKeys stores data keys that were wrapped again with another encryption key. It skips rows that are gone, or
+// that no longer have the old wrapped key.
 func (c *call) replaceDataKeys(r *ompb.ReplaceDataKeys) (*ompb.Response, error) {
 	if err := checkReplacements(r.Replacements); err != nil {
 		return nil, err

@@ -27,6 +27,8 @@ func (c *call) writeVersions(b *ompb.BucketInfo, why cause, e *edit, newest *omp
 	addsNewest := orderOf(newest).older(orderOf(e.new))
 	newestChanges := removesNewest || addsNewest
 	newestRemains := newest != nil && !removesNewest
+	// The version that was the newest loses that role: a delete marker loses its row in table.Markers, and an object
+	// that stays becomes noncurrent.
 	switch {
 	case newest.GetDeleteMarker() && newestChanges:
 		table.Markers.Delete(c.tx, table.ObjectKey(b.Id, newest.Key))
@@ -60,6 +62,7 @@ func (c *call) removeVersion(b *ompb.BucketInfo, why cause, v, next *ompb.KeyInf
 	if !isCurrent(v) {
 		c.unindexVersionID(b, v)
 	}
+	// A discarded version has no content any more, so the history does not keep it.
 	movedToPast := !why.discards && c.moveToPast(b, why, v, next)
 	if !movedToPast {
 		rows, row := rowOf(b, v)
@@ -81,6 +84,7 @@ func (c *call) promote(b *ompb.BucketInfo, why cause, v *ompb.KeyInfo) {
 		return
 	}
 	row := table.ObjectKey(b.Id, v.Key)
+	// A delete marker stays in table.Versions, and table.Markers points to it. An object moves to table.Keys.
 	if v.DeleteMarker {
 		table.Markers.Put(c.tx, row, orderOf(v).bytes())
 		return
@@ -91,7 +95,8 @@ func (c *call) promote(b *ompb.BucketInfo, why cause, v *ompb.KeyInfo) {
 	if v == nil { // after a storage error
 		return
 	}
-	v.AddedBy = v.Author() // before beginPeriod replaces the writer, from which the author may be derived
+	// An empty AddedBy means "the writer". beginPeriod makes the caller the writer, so save the author first.
+	v.AddedBy = v.Author()
 	c.beginPeriod(why, v)
 	table.Keys.Change(c.tx, row, v)
 	if why.undo {
@@ -112,6 +117,7 @@ func (c *call) reindex(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 	it := table.Versions.Iter(c.tx, table.VersionsKey(b.Id, v.Key))
 	defer it.Close()
 	row := table.ObjectKey(b.Id, v.Key)
+	// table.Markers points only to a delete marker that is the newest version of its key.
 	if !v.DeleteMarker || table.Keys.Has(c.tx, row) {
 		return
 	}
@@ -131,7 +137,8 @@ func (c *call) unindexVersionID(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 func (c *call) writeInPlace(b *ompb.BucketInfo, e *edit) {
 	rows, row := rowOf(b, e.old)
 	if e.appended != nil {
-		// The content is new, so neither conditions nor undos may take it for the old one.
+		// An append makes new content. Conditions recognize content by its Generation, and undos by its Origin, so both
+		// must change.
 		e.new.Generation = c.index
 		e.new.Origin = c.nextIDs("version", 1)
 		c.addReference(referenceOf(b, e.new), e.appended.Blocks)
@@ -141,10 +148,13 @@ func (c *call) writeInPlace(b *ompb.BucketInfo, e *edit) {
 	if !proto.Equal(e.old.Acl, e.new.Acl) || !maps.Equal(e.old.Meta.GetTags(), e.new.Meta.GetTags()) {
 		e.new.RelabelledIndex = c.index // lets an undo warn, because it reverts neither tags nor ACLs
 	}
+	// A snapshot must keep showing the old tags. So the history gets a copy with those, and the version with the new
+	// tags counts as current only from now on.
 	if c.snapshotsLoseTags(b, e) {
 		c.addCopy(b, e.key(), &ompb.Removal{CurrentSince: e.old.CurrentSince, Retagged: true})
 		e.new.CurrentSince = c.index
 	}
+	// Only noncurrent versions are in the index of ids.
 	if e.old.VersionId != e.new.VersionId && !isCurrent(e.old) {
 		c.unindexVersionID(b, e.old)
 		c.indexVersionID(b, e.new)

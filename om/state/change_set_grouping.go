@@ -52,13 +52,15 @@ func addToSeries(list *ompb.ChangeSetList, r removal) {
 	addToBurst(list, s, change)
 }
 
-// addToBurst holds a change back until deletions or overwrites reach the rate of a burst. The waiting changes of both
-// kinds then join the burst, because the undo of its period reverts them all.
+// addToBurst detects bursts: burstRate deletions, or as many overwrites, within one second. A change waits in s.Waiting
+// until that rate is reached. The waiting changes of both kinds then join the burst, because the undo of its period
+// reverts them all.
 func addToBurst(list *ompb.ChangeSetList, s *ompb.Series, change *ompb.ChangeSet) {
 	dropWaitingBefore := func(ns int64) {
 		s.Waiting = slices.DeleteFunc(s.Waiting, func(a *ompb.ChangeSet) bool { return a.FirstNs < ns })
 	}
 	secondAgo := change.FirstNs - int64(time.Second)
+	// If no burst is going on, only the changes of the last second can become part of the next one.
 	if s.Burst == nil || change.FirstNs-s.Burst.LastNs > int64(burstPause) {
 		endBurst(list, s)
 		dropWaitingBefore(secondAgo)
@@ -68,6 +70,7 @@ func addToBurst(list *ompb.ChangeSetList, s *ompb.Series, change *ompb.ChangeSet
 	if began <= secondAgo { // the last burstRate changes took a second or more, which is too slow
 		return
 	}
+	// A new burst begins with the first of the changes that have reached the rate.
 	if s.Burst == nil {
 		dropWaitingBefore(began)
 	}
@@ -77,8 +80,9 @@ func addToBurst(list *ompb.ChangeSetList, s *ompb.Series, change *ompb.ChangeSet
 	s.Waiting = nil
 }
 
-// noteTime records the time of a change. It returns when the last burstRate changes of that kind began, or
-// math.MinInt64 if the series has fewer.
+// noteTime adds a single deletion or overwrite to the series' sliding window for that kind of change. It returns the
+// time of the oldest among the last burstRate changes, from which the caller sees how fast they came. With fewer
+// changes, it returns math.MinInt64, which stands for "too slow".
 func noteTime(s *ompb.Series, change *ompb.ChangeSet) int64 {
 	times := &s.DeletionsNs
 	if change.Overwritten > 0 {
@@ -112,7 +116,8 @@ func endSeries(list *ompb.ChangeSetList, s *ompb.Series) {
 	addChangeSet(list, s.Whole)
 }
 
-// addChangeSet inserts a change set by its beginning. A series precedes its parts.
+// addChangeSet inserts a change set into the list, which is sorted by the first raft index. Of two that begin together,
+// the larger comes first, so a series precedes its bursts.
 func addChangeSet(list *ompb.ChangeSetList, a *ompb.ChangeSet) {
 	if a.Objects() == 0 {
 		return

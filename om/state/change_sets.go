@@ -39,15 +39,16 @@ func (c *call) listChangeSets(r *ompb.ListChangeSets) (*ompb.Response, error) {
 		return strings.HasPrefix(rm.Key, r.Prefix)
 	}
 	FindChangeSets(c.tx, b.Id, list, selects, nil)
+	// After the last page, the client gets only the finished change sets, without the state of the search.
 	if !list.More {
 		list = &ompb.ChangeSetList{ChangeSets: ChangeSets(list)}
 	}
 	return &ompb.Response{Result: &ompb.Response_ChangeSets{ChangeSets: list}}, nil
 }
 
-// FindChangeSets adds the next page of the removals of a bucket to a list. Both functions get a removal with its raft
-// index and the name of its row in table.Past, and may be nil. selects limits the removals that count. each is called
-// for every object that counts.
+// FindChangeSets groups the next page of a bucket's removals into change sets. list carries the progress from page to
+// page. The callback selects can exclude removals, and the callback each is told of every lost object. Both may be nil.
+// They get the removal, its raft index, and the row key of the version in table.Past.
 func FindChangeSets(tx *table.Txn, bucket uint64, list *ompb.ChangeSetList,
 	selects func(r *ompb.Removal, index uint64, past []byte) bool,
 	each func(r *ompb.Removal, index uint64, past []byte)) {
@@ -68,6 +69,7 @@ func FindChangeSets(tx *table.Txn, bucket uint64, list *ompb.ChangeSetList,
 		switch {
 		case selects != nil && !selects(r, index, rm.row()): // the removal is skipped
 		case rm.erasesMarker(tx):
+			// An erased delete marker extends the period of a change set, but is no lost object.
 			addToSeries(list, rm)
 		case rm.losesObject(tx):
 			addToSeries(list, rm)

@@ -14,6 +14,7 @@ func ClusterID(tx *table.Txn) string {
 	return string(id)
 }
 
+// initCluster gives a new cluster its id and its feature level. A repetition with the same id succeeds.
 func (c *call) initCluster(r *ompb.InitCluster) (*ompb.Response, error) {
 	if err := checkShort(r.ClusterId); err != nil || r.ClusterId == "" {
 		return nil, errors.Join(err, ozerr.New(ozerr.InvalidArgument, "a cluster needs an id"))

@@ -46,14 +46,16 @@ func (c *call) completeUpload(b *ompb.BucketInfo, r *ompb.CompleteUpload) (*ompb
 	if err := c.reserveMoves(blocks - len(k.Blocks)); err != nil { // the blocks of the unlisted parts
 		return nil, err
 	}
+	// The usage counts the parts already, so they are prepaid: the quota must not count their bytes twice.
 	response, err := c.writeVersion(b, write{
 		version: k, condition: r.Condition, original: original{u.info.VersionId, r.ModifiedNs},
-		prepaid: u.sizeWith(stored...), lockedBy: u.info.CreatedBy, event: notification.CreatedMultipart,
+		prepaid: u.usageWith(stored...), lockedBy: u.info.CreatedBy, event: notification.CreatedMultipart,
 	})
 	if err != nil {
 		return nil, err
 	}
 	c.closeUpload(u, stored)
+	// A retry with the same list of parts will get the same response.
 	c.keepCompleted(u.row(), &ompb.UploadInfo{
 		InitiatedNs:     u.info.InitiatedNs,
 		CompletedDigest: partListDigest(r.Parts),

@@ -33,10 +33,13 @@ func BlocksSince(tx *table.Txn, index uint64) iter.Seq2[uint64, *ompb.ContainerB
 		for u := range joinUses(tx, table.Blocks.WrittenSince(tx, index), table.References.WrittenSince(tx, index)) {
 			if !u.hasRow { // the block's row is older than the index, or missing
 				u.readRow(tx)
-				if u.Count() > 0 { // an old block, of which only a reference has changed
+				// Count comes from the block's row. If that older row counts references, the block was in use before
+				// the index, and only one of its references has changed.
+				if u.Count() > 0 {
 					continue
 				}
 			}
+			// InUse also looks at the reference rows, so a block whose own row is lost or wrong is still listed.
 			if u.InUse() && !yield(u.Container, u.listed(tx)) {
 				return
 			}
@@ -47,6 +50,7 @@ func BlocksSince(tx *table.Txn, index uint64) iter.Seq2[uint64, *ompb.ContainerB
 // maxContainerBlocks is the maximum and default page size of ListContainerBlocks.
 const maxContainerBlocks = 10_000
 
+// listContainerBlocks returns a page of the blocks of the container m. The limit 0 stands for the largest page.
 func (c *call) listContainerBlocks(m *ompb.ContainerInfo, r *ompb.ListContainerBlocks) (*ompb.Response, error) {
 	list := &ompb.ContainerBlocks{
 		Container: m,

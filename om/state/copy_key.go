@@ -55,7 +55,9 @@ func (c *call) copyKey(r *ompb.CopyKey) (*ompb.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if from.Id == to.Id && r.SourceKey == r.Key { // a metadata update keeps the age, which protects the content
+	// A copy onto itself only updates the metadata. It keeps the age of the content, because the history protects old
+	// content from eviction.
+	if from.Id == to.Id && r.SourceKey == r.Key {
 		k.WrittenIndex = src.WrittenIndex
 		k.WrittenNs = src.WrittenNs
 	}

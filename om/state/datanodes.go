@@ -11,6 +11,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
+// registerNode stores the description of a datanode. A known node keeps its date of registration and its operational
+// state, such as a maintenance with its deadline.
 func (c *call) registerNode(r *ompb.RegisterNode) (*ompb.Response, error) {
 	const maxDescription = 16 << 10 // bytes, so that the node fits into a row
 	id := r.Node.GetId()
@@ -69,7 +71,8 @@ func (c *call) forgetNode(r *ompb.ForgetNode) (*ompb.Response, error) {
 			return nil, ozerr.New(ozerr.InvalidRequest, "node %s still has a replica of container %d", r.Node, m.Id)
 		}
 	}
-	if table.Nodes.Has(c.tx, []byte(r.Node)) { // a name that is too long for a row cannot be deleted either
+	// The request may have a name that is too long for a row key, and deleting such a row would be a storage error.
+	if table.Nodes.Has(c.tx, []byte(r.Node)) {
 		table.Nodes.Delete(c.tx, []byte(r.Node))
 	}
 	return nil, nil

@@ -19,7 +19,8 @@ func (c *call) deleteKeys(b *ompb.BucketInfo, r *ompb.DeleteKeys) (*ompb.Respons
 	out := &ompb.DeleteResults{}
 	for _, d := range r.Keys {
 		result := &ompb.DeleteResult{}
-		c.moved = 0 // for reserveMoves, each key is a request of its own
+		// Each key counts as a request of its own towards MaxMoved, the limit of blocks per raft entry.
+		c.moved = 0
 		switch {
 		case errors.Is(err, ozerr.Unavailable): // the error of the previous key applies to this one too
 		case r.Lifecycle && c.awaitsReplication(b, d):
@@ -42,6 +43,7 @@ func (c *call) deleteKeys(b *ompb.BucketInfo, r *ompb.DeleteKeys) (*ompb.Respons
 // a delete marker, even if the key does not exist, and with suspended versioning it also
 // removes the null version.
 func (c *call) deleteKey(b *ompb.BucketInfo, d *ompb.KeyToDelete, r *ompb.DeleteResult) error {
+	// These conditions of lifecycle rules are about one particular version.
 	if d.OnlyLoneMarker || d.OnlyNoncurrent {
 		return ozerr.New(ozerr.InvalidRequest, "the request needs a version id")
 	}
@@ -55,17 +57,20 @@ func (c *call) deleteKey(b *ompb.BucketInfo, d *ompb.KeyToDelete, r *ompb.Delete
 	case cur == nil && d.MustExist:
 		return ozerr.New(ozerr.KeyNotFound, "the key does not exist")
 	case b.Versioning == "":
+		// Without versioning, there is no marker that could take an id from another store. A missing key is no error.
 		if err := checkForeignID(b, d.MarkerId); err != nil || cur == nil {
 			return err
 		}
-		return c.change(b, why, edit{old: cur, event: why.deletionEvent(false)})
+		const addsMarker = false
+		return c.change(b, why, edit{old: cur, event: why.deletionEvent(addsMarker)})
 	}
 	marker := c.newMarker(d.Key)
 	// If a lifecycle rule expires an imported version, the marker counts as imported too, so an import may remove it.
 	marker.Imported = why == byLifecycle && cur.GetImported()
+	const addsMarker = true
 	_, err := c.writeVersion(b, write{
 		version: marker, condition: d.Condition, original: original{d.MarkerId, d.ModifiedNs},
-		event: why.deletionEvent(true),
+		event: why.deletionEvent(addsMarker),
 	})
 	if err == nil {
 		r.VersionId = versionName(marker)
@@ -81,6 +86,7 @@ func (c *call) deleteVersion(b *ompb.BucketInfo, d *ompb.KeyToDelete, r *ompb.De
 	if err := checkKey(d.Key); err != nil {
 		return err
 	}
+	// The result repeats the id only if it is well-formed.
 	if d.VersionId == nullVersion || isVersionID(d.VersionId) {
 		r.VersionId = d.VersionId
 	}
@@ -95,11 +101,13 @@ func (c *call) deleteVersion(b *ompb.BucketInfo, d *ompb.KeyToDelete, r *ompb.De
 		}
 		return nil
 	}
+	// A lifecycle rule has chosen the version in an earlier state, and adds conditions that must still hold.
 	if err := c.checkStillDue(b, d, v); err != nil {
 		return err
 	}
+	const addsMarker = false
 	why := c.cause()
-	err := c.change(b, why, edit{old: v, bypass: d.BypassGovernance, event: why.deletionEvent(false)})
+	err := c.change(b, why, edit{old: v, bypass: d.BypassGovernance, event: why.deletionEvent(addsMarker)})
 	r.DeleteMarker = err == nil && v.DeleteMarker
 	return err
 }

@@ -25,7 +25,8 @@ type sweep struct {
 	from   []byte
 }
 
-// Emptying plans to empty the buckets. Removing a delete marker makes a version current, so table.Keys comes later.
+// Emptying returns the plan to empty the excluded buckets, one table after the other. table.Keys comes after
+// table.Versions, because the removal of a delete marker moves the version below it into table.Keys.
 func (e Excluded) Emptying() *Emptying {
 	var sweeps []sweep
 	for _, b := range e {
@@ -53,12 +54,13 @@ func (e *Emptying) Step(tx *table.Txn, now time.Time) error {
 	}
 	// The removed rows leave no past versions, so no earlier state or snapshot is complete any longer.
 	h := c.history(b)
-	loseStates(h, c.index, c.now())
+	noteLostStates(h, c.index, c.now())
 	c.putHistory(b.Id, h)
 	c.markIncomplete(b, Snapshots(tx, b.Id))
 	for i, row := range rows {
 		s.from = row
-		c.moved = 0 // for reserveMoves, each row is a request of its own
+		// Each row counts as a request of its own towards MaxMoved, the limit of blocks per transaction.
+		c.moved = 0
 		err := s.remove(c, b, row)
 		if errors.Is(err, ozerr.Unavailable) && i > 0 { // MaxMoved is reached; the next step begins with this row
 			break
@@ -91,7 +93,7 @@ func (c *call) discardNoncurrent(b *ompb.BucketInfo, row []byte) error {
 }
 
 func (c *call) discardCurrent(b *ompb.BucketInfo, row []byte) error {
-	return c.discard(b, latest(table.Keys.Get(c.tx, row)))
+	return c.discard(b, asLatest(table.Keys.Get(c.tx, row)))
 }
 
 func (c *call) discard(b *ompb.BucketInfo, v *ompb.KeyInfo) error {
@@ -107,6 +109,6 @@ func (c *call) discardPast(b *ompb.BucketInfo, row []byte) error {
 	if !c.drop(h, p, &ompb.Dropped{}) {
 		return ozerr.New(ozerr.Unavailable, "too many references to blocks change at once")
 	}
-	c.putOrForget(b.Id, h)
+	c.putOrDeleteHistory(b.Id, h)
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 func (c *call) setContainerShards(m *ompb.ContainerInfo, r *ompb.SetContainerShards) (*ompb.Response, error) {
 	switch {
 	case stage(m.State) < stage(dnpb.ContainerState_QUASI_CLOSED) && r.Encoding != nil:
+		// A container that is still open or closing cannot be encoded.
 		return nil, ozerr.New(ozerr.InvalidRequest, "container %d may get further blocks", r.Container)
 	case !slices.Equal(r.Replaces, m.Nodes):
 		return nil, ozerr.New(ozerr.InvalidRequest, "the nodes of container %d have changed", r.Container)

@@ -17,15 +17,18 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// TakesRightsAway reports whether a request disables, detaches, deletes or closes something that can give access.
+// TakesRightsAway reports whether a request disables, detaches, deletes or closes something that can give access. No
+// limit refuses such a request.
 func TakesRightsAway(tx *table.Txn, req *ompb.Request) bool {
-	if req.UndoesSetting { // needs the admin key
+	// An undo of settings or a revocation always counts. It needs the admin key, so an attacker cannot abuse that.
+	if req.UndoesSetting {
 		return true
 	}
 	switch op := req.Op.(type) {
 	case *ompb.Request_ChangeIam:
 		return reducesIAM(tx, op.ChangeIam.GetDocuments())
 	case *ompb.Request_SetUser:
+		// For SetUser, this asks whether the request revokes the secret of an existing user.
 		return ChangesOnlyRights(tx, req)
 	case *ompb.Request_DeleteUser:
 		return table.Users.Has(tx, []byte(op.DeleteUser.GetName()))
@@ -53,6 +56,7 @@ func (c *call) closesIn(b *ompb.BucketInfo) bool {
 	case *ompb.Request_ChangeTargets:
 		targets := c.targets(b.Id)
 		if rules := op.ChangeTargets.GetRules(); rules != nil {
+			// RulesSetting collects the present rules of all targets.
 			return len(rules.Rules) < len(targets.RulesSetting(nil).GetRules().GetRules())
 		}
 		isNamed := func(t *ompb.ReplicationTarget) bool { return t.Id == op.ChangeTargets.Target }
@@ -89,12 +93,13 @@ func (c *call) closesBucket(b *ompb.BucketInfo, set *ompb.SetBucket) bool {
 			// om does not evaluate policies. One that has lost a principal, an action or a resource has fewer strings.
 			return countStrings(d.Content) < countStrings(old.GetContent())
 		}
+		// Otherwise, only the deletion of an existing document counts.
 		return old != nil && len(d.GetContent()) == 0
 	}
 	return false
 }
 
-// grantsLess reports whether the ACL to has fewer grants to others than the owner than the ACL from.
+// grantsLess reports whether a change of an ACL reduces its number of grants. Grants to the owner do not count.
 func grantsLess(owner string, from, to *ompb.ACL) bool {
 	toOthers := func(acl *ompb.ACL) (n int) {
 		for _, g := range acl.GetGrants() {
@@ -107,11 +112,14 @@ func grantsLess(owner string, from, to *ompb.ACL) bool {
 	return toOthers(to) < toOthers(from)
 }
 
-// reducesIAM reports whether some of the documents give less access than before, and none gives more; see rankOf.
+// reducesIAM reports whether some of the documents give less access than before, and none gives more. A rank estimates
+// that access as a list of numbers, and a lower rank means less.
 func reducesIAM(tx *table.Txn, documents []*ompb.IAMDocument) (reduces bool) {
 	for _, d := range documents {
 		old := rankOf(table.IAM.Get(tx, []byte(d.GetName())))
-		if old == nil && userOfDocument(tx, d.GetName()) != nil { // has the default rights, and no further keys
+		// A user without a document has the default rights and no further keys. The last number of a rank is the size
+		// of the document, so with MaxInt, any document without keys counts as a restriction.
+		if old == nil && userOfDocument(tx, d.GetName()) != nil {
 			const keys, activeKeys, isEnabled = 0, 0, 1
 			old = []int{keys, activeKeys, isEnabled, math.MaxInt}
 		}

@@ -23,8 +23,8 @@ func rowOf(b *ompb.BucketInfo, v *ompb.KeyInfo) (table.KeyTable, []byte) {
 // isCurrent reports whether v, which find returned or which is nil, is in table.Keys.
 func isCurrent(v *ompb.KeyInfo) bool { return v.GetLatest() && !v.DeleteMarker }
 
-// latest marks v, which may be nil, as the newest version of its key.
-func latest(v *ompb.KeyInfo) *ompb.KeyInfo {
+// asLatest marks v, which may be nil, as the newest version of its key.
+func asLatest(v *ompb.KeyInfo) *ompb.KeyInfo {
 	if v != nil {
 		v.Latest = true
 	}
@@ -38,10 +38,10 @@ func (c *call) current(b *ompb.BucketInfo, key string) *ompb.KeyInfo {
 
 // briefCurrent is like current, but may omit the blocks and the parts.
 func (c *call) briefCurrent(b *ompb.BucketInfo, key string) *ompb.KeyInfo {
-	if c.inSource(b, key) {
+	if c.isOnlyInSource(b, key) {
 		return c.current(b, key)
 	}
-	return latest(table.Keys.Brief(c.tx, table.ObjectKey(b.Id, key)))
+	return asLatest(table.Keys.Brief(c.tx, table.ObjectKey(b.Id, key)))
 }
 
 // find returns a complete version of a key, or nil. An empty id selects the current version, which is never
@@ -59,7 +59,8 @@ func (c *call) find(b *ompb.BucketInfo, key, id string) *ompb.KeyInfo {
 	return c.findExactly(b, key, versionid.Other(id))
 }
 
-// findExactly is like find, but does not try the other spelling of the id.
+// findExactly returns the complete version of a key that has exactly this id, or nil. Unlike find, it does not also try
+// the id with or without dashes.
 func (c *call) findExactly(b *ompb.BucketInfo, key, id string) *ompb.KeyInfo {
 	if cur := table.Keys.Head(c.tx, table.ObjectKey(b.Id, key)); cur != nil && versionName(cur) == id {
 		return c.current(b, key)
@@ -102,10 +103,11 @@ func (c *call) storedOrder(rows table.Raw, row []byte) (order, bool) {
 func (c *call) newest(b *ompb.BucketInfo, key string) *ompb.KeyInfo {
 	row := table.ObjectKey(b.Id, key)
 	if v := table.Keys.Head(c.tx, row); v != nil || b.Versioning == "" {
-		return latest(v)
+		return asLatest(v)
 	}
+	// The key has no current version. If a delete marker is the reason, table.Markers points to it.
 	if o, ok := c.storedOrder(table.Markers, row); ok {
-		return latest(table.Versions.Head(c.tx, versionRow(b, key, o)))
+		return asLatest(table.Versions.Head(c.tx, versionRow(b, key, o)))
 	}
 	return nil
 }
@@ -130,7 +132,8 @@ func (c *call) nextOlder(b *ompb.BucketInfo, v *ompb.KeyInfo) *ompb.KeyInfo {
 	return table.Versions.DecodeHead(it)
 }
 
-// existingObject returns a version, see find. A missing version or a delete marker is an error.
+// existingObject returns the version of a key with an id, or the current version if id is "". A missing version or a
+// delete marker is an error.
 func (c *call) existingObject(b *ompb.BucketInfo, key, id string) (*ompb.KeyInfo, error) {
 	v := c.find(b, key, id)
 	switch {

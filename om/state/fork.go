@@ -16,6 +16,8 @@ import (
 // maxForks is the number of forks that can be copied from a bucket at a time.
 const maxForks = 1000
 
+// forkBucket creates a bucket that begins with the objects that the source had at r.At. It copies no keys: the leader
+// does that in the background, and until then reads go to the source.
 func (c *call) forkBucket(r *ompb.ForkBucket) (*ompb.Response, error) {
 	source, err := c.bucket(r.Source, r.SourceExpectedOwner)
 	if err != nil {
@@ -44,7 +46,7 @@ func (c *call) forkBucket(r *ompb.ForkBucket) (*ompb.Response, error) {
 		ForkedFrom: source.Volume + "/" + source.Name,
 	}
 	if r.LifetimeNs > 0 {
-		own.ExpiresNs = c.latest() + min(r.LifetimeNs, math.MaxInt64-c.latest()) // without an overflow
+		own.ExpiresNs = c.latestNow() + min(r.LifetimeNs, math.MaxInt64-c.latestNow()) // without an overflow
 	}
 	c.putHistory(b.Id, own)
 	h := c.history(source)
@@ -63,19 +65,19 @@ func (c *call) checkFork(source *ompb.BucketInfo, r *ompb.CreateBucket) error {
 		return ozerr.New(ozerr.Unavailable, "too many forks of bucket %s are being copied, try again", source.Name)
 	}
 	fork := &ompb.BucketInfo{Volume: r.Volume, Owner: cmp.Or(r.Owner, c.req.User)}
-	return cmp.Or(checkCopied(source), c.checkCreateBucket(r), c.checkQuota(fork, c.used(source)))
+	return cmp.Or(checkForkComplete(source), c.checkCreateBucket(r), c.checkQuota(fork, c.used(source)))
 }
 
-// checkCopied returns Unavailable for a fork that is being copied.
-func checkCopied(b *ompb.BucketInfo) error {
+// checkForkComplete returns Unavailable for a fork that is being copied.
+func checkForkComplete(b *ompb.BucketInfo) error {
 	if b.Fork != nil {
 		return ozerr.New(ozerr.Unavailable, "bucket %s is a fork that is still being copied, try again", b.Name)
 	}
 	return nil
 }
 
-// inSource reports whether b is a fork to which this key has not been copied yet.
-func (c *call) inSource(b *ompb.BucketInfo, key string) bool {
+// isOnlyInSource reports whether b is a fork to which this key has not been copied yet.
+func (c *call) isOnlyInSource(b *ompb.BucketInfo, key string) bool {
 	if b.Fork == nil {
 		return false
 	}
@@ -90,6 +92,7 @@ func forked(b *ompb.BucketInfo, v *ompb.KeyInfo) *ompb.KeyInfo {
 	if v == nil || isFilteredOut {
 		return nil
 	}
+	// In the fork, v is a private null version without locks, as if the fork's owner had written it at the creation.
 	v.Owner = b.Owner
 	v.Writer = ""
 	v.AddedBy = ""
@@ -113,7 +116,7 @@ func forked(b *ompb.BucketInfo, v *ompb.KeyInfo) *ompb.KeyInfo {
 // inherit copies a key to a fork ahead of the background copy, so that the key can be changed. Clients
 // cannot see whether a key has been copied, so it does not matter if the change fails afterwards.
 func (c *call) inherit(b *ompb.BucketInfo, key string) error {
-	if !c.inSource(b, key) {
+	if !c.isOnlyInSource(b, key) {
 		return nil
 	}
 	if err := c.copyToFork(b, c.storedAt(b.Fork.SourceId, key, b.Fork.SourceIndex)); err != nil {
@@ -140,13 +143,14 @@ func (c *call) copyFork(r *ompb.CopyFork) (*ompb.Response, error) {
 	}
 	from := table.ObjectKey(b.Id, b.Fork.CopiedTo)
 	end := table.U64(b.Id + 1)
-	isComplete := c.copyPage(b, page(r.Limit))
+	isComplete := c.copyPage(b, pageSize(r.Limit))
 	if isComplete {
 		c.endFork(b)
 	} else {
 		end = table.ObjectKey(b.Id, afterName(b.Fork.CopiedTo))
 	}
-	// table.Inherited marks the keys that were copied ahead of their turn. For this page, CopiedTo now says so.
+	// table.Inherited lists the keys that were copied early, because a client changed them. All keys up to CopiedTo
+	// count as copied, so the rows from the old CopiedTo to the new one, or to the end, are no longer needed.
 	for _, row := range rowsBefore(table.Inherited.Scan(c.tx, table.U64(b.Id), from), end, math.MaxInt) {
 		table.Inherited.Delete(c.tx, row)
 	}
@@ -159,15 +163,18 @@ func (c *call) copyPage(b *ompb.BucketInfo, limit int) bool {
 	f := b.Fork
 	w := c.walkKeysAt(&ompb.BucketInfo{Id: f.SourceId}, f.SourceIndex, "", withBlocks)
 	defer w.close()
+	// The zero byte makes the smallest key after CopiedTo.
 	w.seek(f.CopiedTo + "\x00")
 	for range limit {
 		key := w.key()
 		if key == "" {
 			return true
 		}
-		c.moved = 0 // for reserveMoves, each key is a request of its own
+		// Each key counts as a request of its own towards MaxMoved, the limit of blocks per raft entry.
+		c.moved = 0
 		v := w.take(key)
-		if v != nil && c.inSource(b, key) {
+		// Skip keys that the forked state does not have, and keys that were copied early because a client changed them.
+		if v != nil && c.isOnlyInSource(b, key) {
 			if err := c.copyToFork(b, v); err != nil { // MaxMoved is reached; the next page begins with this key
 				return false
 			}
@@ -180,6 +187,7 @@ func (c *call) copyPage(b *ompb.BucketInfo, limit int) bool {
 // endFork makes a complete fork an ordinary bucket.
 func (c *call) endFork(b *ompb.BucketInfo) {
 	f := b.Fork
+	// The fork has pinned the state of its source for the time of the copy. That state may expire now.
 	if h := table.Histories.Get(c.tx, table.U64(f.SourceId)); h != nil { // nil: the source was empty and is deleted
 		unpin(f.SourceId, h, f.SourceIndex)
 		c.putHistory(f.SourceId, h)

@@ -26,6 +26,7 @@ func (c *call) getKey(b *ompb.BucketInfo, r *ompb.GetKey) (*ompb.Response, error
 	if r.At == nil && !k.DeleteMarker {
 		result.ReplicationStatus = c.replicationStatus(b, k)
 	}
+	// A brief response is offered only for requests without a version id.
 	if r.Brief && r.VersionId == "" {
 		k.Blocks = nil
 		k.Parts = nil

@@ -79,6 +79,7 @@ func (c *call) setWindow(b *ompb.BucketInfo, ns int64, protect bool) error {
 	}
 	all := c.clusterHistory()
 	h := c.history(b)
+	// A history with only the new setting lets Window compute the effective length, also for the default.
 	to := &ompb.BucketHistory{}
 	if ns >= 0 {
 		to.WindowNs = &ns
@@ -110,13 +111,15 @@ func (c *call) historyInfo(b *ompb.BucketInfo) *ompb.HistoryInfo {
 	if h.Deleted != nil {
 		info.DeletedNs = h.DeletedNs
 		info.DeletedBy = h.DeletedBy
+		// An undelete returns to the state before the bucket was emptied, or to the oldest complete state if that is
+		// later.
 		info.EmptiedIndex = max(h.EmptiedIndex, h.OldestIndex)
 	}
 	return info
 }
 
-// loseStates records that the states before a removal at this raft index and time are incomplete.
-func loseStates(h *ompb.BucketHistory, index uint64, ns int64) {
+// noteLostStates records that the states before a removal at this raft index and time are incomplete.
+func noteLostStates(h *ompb.BucketHistory, index uint64, ns int64) {
 	if index > h.OldestIndex {
 		h.OldestIndex = index
 		h.OldestNs = nextSecond(ns)

@@ -33,10 +33,12 @@ func (c *call) changeIAM(r *ompb.ChangeIAM) (*ompb.Response, error) {
 	if err := c.checkIAM(documents); err != nil {
 		return nil, err
 	}
+	// The history comes before keepSecrets, because it takes every secret in the documents for a new one.
 	c.noteDocuments(documents...)
 	c.keepSecrets(documents)
-	head := c.nextIAM()
+	head := c.raiseIAMVersion()
 	for _, d := range documents { // deletions first, so that a renamed user can keep its access keys
+		// A document without content stands for a deletion.
 		if len(d.Content) == 0 {
 			c.deleteIAM(head, d.Name)
 			if u := userOfDocument(c.tx, d.Name); u != nil {
@@ -67,9 +69,9 @@ func ChangesOnlyRights(tx *table.Txn, req *ompb.Request) bool {
 	return req.GetChangeIam() != nil && !slices.ContainsFunc(req.GetChangeIam().Documents, adds)
 }
 
-// nextIAM increases the version of IAM, and returns the head, which the transaction stores when it commits. Versions
-// are times, so a restored backup does not reuse versions that gateways have seen.
-func (c *call) nextIAM() *ompb.IAMHead {
+// raiseIAMVersion increases the version of IAM, and returns the head, which the transaction stores when it commits.
+// Versions are times, so a restored backup does not reuse versions that gateways have seen.
+func (c *call) raiseIAMVersion() *ompb.IAMHead {
 	head := table.IAMHead.GetOrEmpty(c.tx, nil)
 	head.Version = max(head.Version+1, uint64(max(c.now(), 0)))
 	table.IAMHead.Put(c.tx, nil, head)
@@ -172,6 +174,7 @@ func userOfDocument(tx *table.Txn, name string) *ompb.UserInfo {
 // it returns all documents.
 func (c *call) getIAM(r *ompb.GetIAM) (*ompb.Response, error) {
 	head := table.IAMHead.GetOrEmpty(c.tx, nil)
+	// Deletions up to the version head.Forgotten are no longer listed. Complete means that all documents are sent.
 	changesAreKnown := head.Forgotten <= r.After && r.After <= head.Version
 	response := &ompb.IAMState{
 		Version:  head.Version,

@@ -16,14 +16,15 @@ import (
 // iamHistoryRows returns the prefix of the rows in table.SettingChanges. No bucket has the id 0.
 func iamHistoryRows() []byte { return table.VersionsKey(0, "IAM") }
 
-// noteDocuments records that the request is about to store or delete documents. A change without a signer, such as the
-// last use of a key, matters only if it removes keys: the history must still say whose keys those were. The changes
-// of a revocation are recorded too.
+// noteDocuments records in the history of IAM that the request is about to store or delete documents.
 func (c *call) noteDocuments(documents ...*ompb.IAMDocument) {
 	for _, d := range documents {
 		old := table.IAM.Get(c.tx, []byte(d.Name))
 		hasAuthor := c.req.HasSigner() || c.req.UndoesSetting
 		keepsKeys := len(d.Content) > 0 && len(d.Keys) == len(old.GetKeys())
+		// A change that is neither signed nor part of a revocation is bookkeeping, such as the last use of a key. It is
+		// recorded only if it deletes the document or changes the number of keys, so that the history still says whose
+		// keys those were.
 		if !hasAuthor && keepsKeys {
 			continue
 		}

@@ -23,9 +23,11 @@ func labelsOf(v *ompb.KeyInfo) *ompb.Labels { return &ompb.Labels{Acl: v.Acl, Ta
 // noteLabels records in the new version of an edit who has chosen its labels: its ACL and its tags.
 func (c *call) noteLabels(why cause, e *edit) {
 	v := e.new
+	// A version that is copied to a fork brings its record along.
 	if v == nil || why.inherits {
 		return
 	}
+	// The author nil stands for the sender of the request.
 	if e.inPlace() {
 		c.addLabelChange(v, labelsOf(e.old), nil)
 		return
@@ -33,6 +35,7 @@ func (c *call) noteLabels(why cause, e *edit) {
 	hasLabels := v.Acl != nil || len(v.Meta.GetTags()) > 0
 	isNew := v.AddedIndex == 0 // a renamed or restored version keeps its labels, and their authors
 	if hasLabels && isNew {
+		// If v comes from a multipart upload, lockedBy is the upload's creator, who has chosen the labels too.
 		c.addLabelChange(v, &ompb.Labels{}, e.lockedBy)
 	}
 }
@@ -43,18 +46,19 @@ func (c *call) addLabelChange(v *ompb.KeyInfo, before *ompb.Labels, chosenBy *om
 	if proto.Equal(before, labelsOf(v)) {
 		return
 	}
-	// A change with the admin key matters only if it follows a change that may be an attacker's.
+	// The list serves to revert an attacker's changes. The holder of the admin key is never a suspect, so such a change
+	// is recorded only if the list has an earlier one.
 	matters := len(v.LabelChanges) > 0 || c.mayBeSuspect()
 	if !matters || !c.recordsAuthors() {
 		return
 	}
-	by := &ompb.Author{User: c.actor(), AccessKey: c.req.AccessKey, DateNs: c.latest()}
+	by := &ompb.Author{User: c.actor(), AccessKey: c.req.AccessKey, DateNs: c.latestNow()}
 	if chosenBy != nil {
 		by.User = chosenBy.User
 		by.AccessKey = chosenBy.AccessKey
 	}
 	if len(v.LabelChanges) == maxLabelChanges {
-		oldestIsRecent := lastAuthor(v.LabelChanges[0]).DateNs >= c.earliest()-int64(Guarded)
+		oldestIsRecent := lastAuthor(v.LabelChanges[0]).DateNs >= c.earliestNow()-int64(Guarded)
 		if oldestIsRecent { // a flood of changes must not displace a change of the last day
 			mergeLabelChange(v.LabelChanges[maxLabelChanges-1], by)
 			return

@@ -20,14 +20,16 @@ const (
 	partsPerPage  = 512
 )
 
-// load returns the version in a row with the content that it had at a raft index, or nil. The version is complete,
-// except that a paged lookup gets a layout in place of long lists.
+// load returns the version in a row with the content that it had at a raft index, or nil. Normally the version has all
+// its blocks and parts. If these lists are long and the client can read them in pages, it only has their name, the
+// layout.
 func (c *call) load(rows table.KeyTable, row []byte, at uint64) *ompb.KeyInfo {
 	if c.req.GetGetKey().GetPaged() {
 		switch v := rows.Outline(c.tx, row); {
 		case v.GetLayout() == nil: // the lists are short, so v has them already
 			return withoutAppends(v, at)
 		case FeatureLevel(c.tx) >= layoutLevel:
+			// Below this level, not every om serves pages, and the client gets the complete lists after all.
 			c.measureLayout(v, at)
 			return v
 		}
@@ -35,10 +37,12 @@ func (c *call) load(rows table.KeyTable, row []byte, at uint64) *ompb.KeyInfo {
 	return withoutAppends(rows.Get(c.tx, row), at)
 }
 
-// measureLayout truncates v to its content at a raft index, and completes its layout.
+// measureLayout prepares a version whose long lists of blocks and parts are read in pages, and which only has their
+// name, v.Layout. It cuts off what was appended after the raft index at, and fills in the totals of the layout.
 func (c *call) measureLayout(v *ompb.KeyInfo, at uint64) {
 	l := v.Layout
-	parts := table.LayoutParts(c.tx, v.Layout, v.Appends != nil)
+	mayHaveAppends := v.Appends != nil
+	parts := table.LayoutParts(c.tx, v.Layout, mayHaveAppends)
 	count := func(number uint32, size uint64) {
 		l.Parts++
 		l.LastPart = number
@@ -46,7 +50,8 @@ func (c *call) measureLayout(v *ompb.KeyInfo, at uint64) {
 	}
 	// Each append raises the generation to its raft index.
 	truncated := v.CurrentSince <= at && at < v.Generation
-	if truncated { // the earlier checksums follow from those of the parts
+	if truncated {
+		// withoutAppends computes the earlier checksums from the parts, so v gets its parts for this call.
 		for p := range parts {
 			v.Parts = append(v.Parts, p.Decode(c.tx))
 		}
@@ -59,12 +64,14 @@ func (c *call) measureLayout(v *ompb.KeyInfo, at uint64) {
 			count(p.Number(), p.Size())
 		}
 	}
+	// An object from a single PUT has no parts to add up.
 	if l.Parts == 0 {
 		l.StoredSize = storedSize(v.Encryption, v.Size)
 	}
 	if truncated { // v has no blocks here, so withoutAppends could not subtract the metadata of the appended ones
 		v.MetadataBytes -= min(v.MetadataBytes, uint64(listBytes(v.Key, c.laterBlocks(l), 0)))
 	}
+	// A restored om can use the name of a layout again. The first block tells the two layouts apart.
 	l.FirstBlock = c.firstBlock(l)
 }
 
@@ -101,6 +108,8 @@ func (c *call) getLayoutBlocks(r *ompb.GetLayoutBlocks) (*ompb.Response, error) 
 	if err := c.checkLayout(r.Layout); err != nil {
 		return nil, err
 	}
+	// Three offsets count stored bytes from the start of the object: offset up to the next block, page.Offset up to the
+	// first block of the page, and page.Resume.Offset up to the body row in Resume.
 	offset := r.Resume.GetOffset()
 	page := &ompb.BlockPage{Offset: offset, Resume: &ompb.LayoutRow{Row: r.Resume.GetRow(), Offset: offset}}
 	for row, b := range table.LayoutBlocks(c.tx, r.Layout, page.Resume.Row) {
@@ -139,6 +148,7 @@ func (c *call) getLayoutParts(r *ompb.GetLayoutParts) (*ompb.Response, error) {
 			page.Truncated = true
 		case selected:
 			part := p.Decode(c.tx)
+			// Only om needs to know what the object was before an append.
 			part.Before = nil
 			page.Parts = append(page.Parts, part)
 		case len(page.Parts) == 0: // the part lies before the page
@@ -153,7 +163,8 @@ func (c *call) getLayoutParts(r *ompb.GetLayoutParts) (*ompb.Response, error) {
 	return &ompb.Response{Result: &ompb.Response_PartPage{PartPage: page}}, nil
 }
 
-// freeLayout leaves the layout of a removed version to its readers. l is nil if the version had no body rows.
+// freeLayout disposes of the rows with a removed version's long lists of blocks and parts. A download may still read
+// them page by page, so they are only queued for deletion. l is nil if the version had no such rows.
 func (c *call) freeLayout(l *ompb.Layout) {
 	if l == nil {
 		return

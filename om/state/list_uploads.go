@@ -42,8 +42,8 @@ func (c *call) listUploads(b *ompb.BucketInfo, r *ompb.ListUploads) (*ompb.Respo
 	return &ompb.Response{Result: &ompb.Response_Uploads{Uploads: list}}, nil
 }
 
-// firstUpload returns the row key at which the listing starts: after the given upload of after_key, or as in
-// listingStart without an upload id and after a common prefix.
+// firstUpload returns the row key at which a listing of uploads continues. That is right after the upload that r names.
+// If r names only a key or a common prefix, it is after all uploads of that key or prefix.
 func firstUpload(bucket uint64, r *ompb.ListUploads) []byte {
 	start := listingStart(r.AfterKey, r.Prefix, r.Delimiter)
 	id, err := hex.DecodeString(r.AfterUploadId)

@@ -68,6 +68,7 @@ func (w *versionWalk) current() bool {
 
 // take returns the next version and advances.
 func (w *versionWalk) take() (v *ompb.KeyInfo) {
+	// The walk merges current and noncurrent versions. Choose the iterator whose row comes next.
 	from := table.Keys
 	it := w.keys
 	atRow := &w.inKeys
@@ -136,6 +137,7 @@ func (w *versionWalk) startInKey(key, id string) error {
 	if key == "" || !validID {
 		return ozerr.New(ozerr.InvalidArgument, "invalid version id %.40q of key %.40q to continue from", id, key)
 	}
+	// om's own ids contain the order, so it is known even if the version is gone.
 	o, known := parseVersionID(id)
 	if v := w.c.find(w.bucket, key, id); v != nil {
 		o = orderOf(v)
@@ -145,7 +147,8 @@ func (w *versionWalk) startInKey(key, id string) error {
 	}
 	w.seekOlder(key, o)
 	if newest := w.c.newest(w.bucket, key); newest != nil && !orderOf(newest).older(o) {
-		w.last = key // the previous page had its latest version
+		// An earlier page had the newest version of the key, so take must not mark the next one as the latest.
+		w.last = key
 	}
 	return nil
 }

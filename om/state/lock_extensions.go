@@ -21,10 +21,13 @@ const (
 // Invariant: the locks of v stay the same. A release that would have returned to the forgotten extension returns to a
 // retention that was set at most extensionGap earlier.
 func forgetExtension(v *ompb.KeyInfo, user, accessKey string) {
+	// own has the changes of the retention that this access key has made, the oldest first.
 	own := slices.DeleteFunc(slices.Clone(v.LockChanges), func(change *ompb.LockChange) bool {
 		isOfKey := change.By.GetUser() == user && change.By.GetAccessKey() == accessKey
 		return change.LegalHold != nil || !isOfKey
 	})
+	// With extensions at 9:00, 9:01, 9:02 and 10:00, the one at 9:01 goes, because it leaves the smallest gap. If every
+	// gap would exceed extensionGap, nothing is forgotten.
 	var forgotten *ompb.LockChange
 	shortest := extensionGap
 	for i := 1; i+1 < len(own); i++ {

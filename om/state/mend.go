@@ -16,6 +16,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
+// recordCheck stores the report of a check of the store, and remembers when a check has last passed, with and without
+// reading the data.
 func (c *call) recordCheck(r *ompb.RecordCheck) (*ompb.Response, error) {
 	record := cmp.Or(table.Check.Get(c.tx, nil), &ompb.CheckRecord{})
 	record.Last = r.Report
@@ -101,7 +103,7 @@ func (c *call) mendCounter(m *ompb.CounterMend) {
 		if h := table.Histories.Get(c.tx, table.U64(row.History)); h != nil {
 			h.Objects += uint64(m.Objects)
 			h.Bytes += uint64(m.Bytes)
-			c.putOrForget(row.History, h)
+			c.putOrDeleteHistory(row.History, h)
 		}
 	}
 }

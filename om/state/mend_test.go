@@ -177,9 +177,11 @@ func TestCheckNamesDamageAndMendsIt(t *testing.T) {
 		"delete marker": {deleteFirst(table.Markers, nil), check.KindMissingRow, "/s3v/versions/hidden", true},
 		"version id":    {deleteFirst(table.VersionIDs, nil), check.KindMissingRow, "hidden (version null)", true},
 		"S3 name":       {deleteFirst(table.S3Names, nil), check.KindMissingRow, "/s3v/bkt", true},
-		"usage": {func(tx *table.Txn) { (&call{tx: tx}).addUsage(userUsage("bob"), amount{bytes: 7, objects: -1}) },
+		"usage": {func(tx *table.Txn) { (&call{tx: tx}).addUsage(userUsageRow("bob"), amount{bytes: 7, objects: -1}) },
 			check.KindCounter, "bob", true},
-		"usage of metadata": {func(tx *table.Txn) { (&call{tx: tx}).addUsage(userUsage("bob"), amount{metadata: 7}) },
+		"usage of metadata": {func(tx *table.Txn) {
+			(&call{tx: tx}).addUsage(userUsageRow("bob"), amount{metadata: 7})
+		},
 			check.KindCounter, "bob", true},
 		"size of the history": {func(tx *table.Txn) {
 			h := table.Histories.Get(tx, table.U64(1))

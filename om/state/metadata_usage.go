@@ -52,9 +52,11 @@ func listBytes(key string, blocks, parts int) int {
 	return blocks*(blockBytes+len(key)) + parts*rowBytes
 }
 
-// estimateMetadata sets MetadataBytes in the new version of an edit.
+// estimateMetadata sets MetadataBytes, which counts towards quotas, in the new version of an edit. The estimate has
+// three terms: the description, the former ACLs and tags, and the lists of blocks and parts.
 func (c *call) estimateMetadata(why cause, e *edit) {
-	if why.inherits { // clients of a fork already see the source's value
+	// A version that is copied to a fork keeps the estimate of its source, which clients of the fork already see.
+	if why.inherits {
 		return
 	}
 	if e.new == nil || !c.countsMetadata() {
@@ -62,7 +64,9 @@ func (c *call) estimateMetadata(why cause, e *edit) {
 	}
 	key := e.key()
 	size := descriptionBytes(key, e.new) + formerLabelBytes(e.new)
-	if e.inPlace() { // the version may have been read without its blocks and parts, so the old estimate stands in
+	if e.inPlace() {
+		// The version may have been read without its lists. Their size is what remains of the old estimate without the
+		// other two terms.
 		oldLists := int(e.old.MetadataBytes) - descriptionBytes(key, e.old) - formerLabelBytes(e.old)
 		size += max(oldLists, 0)
 		size += listBytes(key, len(e.appended.GetBlocks()), len(e.appended.GetParts()))
@@ -72,13 +76,16 @@ func (c *call) estimateMetadata(why cause, e *edit) {
 	e.new.MetadataBytes = uint64(size)
 }
 
-// exemptMetadata returns the growth that no quota may refuse: that of a marker which deletes an object, and that of a
-// version which loses grants or tags. Such a version grows because it keeps its former ACL and tags for a revocation.
+// exemptMetadata returns the part of an edit's growth that no quota may refuse, so that a user at the quota can still
+// delete objects and restrict access to them.
 func (c *call) exemptMetadata(b *ompb.BucketInfo, e *edit) amount {
+	// With versioning, the deletion of an existing object adds a delete marker, which takes metadata.
 	addsNewestMarker := e.new.GetDeleteMarker() && !e.byDate
 	if addsNewestMarker && isCurrent(c.newest(b, e.key())) {
 		return sizeOf(e.new)
 	}
+	// A version that loses grants or tags grows, because it keeps the former ones for a revocation. Below closingLevel,
+	// quotas refused that, and a replay of the log must do the same.
 	if c.closesVersion(e.old) && FeatureLevel(c.tx) >= closingLevel {
 		return e.growth()
 	}

@@ -52,7 +52,7 @@ func (c *call) checkProtection(b *ompb.BucketInfo, acl *ompb.ACL, retention *omp
 	if wantsLock && b.ObjectLock == nil {
 		return ozerr.New(ozerr.NoObjectLock, "bucket %s has no object lock", b.Name)
 	}
-	return cmp.Or(checkRetention(retention, c.earliest()), checkACL(acl))
+	return cmp.Or(checkRetention(retention, c.earliestNow()), checkACL(acl))
 }
 
 // changeLock changes a lock of v on behalf of by, or of the caller if by is nil. The change always gets the current
@@ -63,7 +63,7 @@ func (c *call) changeLock(v *ompb.KeyInfo, by *ompb.Author, change *ompb.LockCha
 		change.By.User = by.User
 		change.By.AccessKey = by.AccessKey
 	}
-	v.AddLockChange(change, c.earliest()-int64(Guarded))
+	v.AddLockChange(change, c.earliestNow()-int64(Guarded))
 }
 
 // noteFirstLocks records who set the initial locks of a new version. Locks restored by an undo keep their authors.
@@ -72,17 +72,20 @@ func (c *call) noteFirstLocks(b *ompb.BucketInfo, v *ompb.KeyInfo, by *ompb.Auth
 	retention := v.Retention
 	held := v.LegalHold
 	canBeLocked := b.ObjectLock != nil && !v.DeleteMarker
-	first := canBeLocked && len(v.LockChanges) == 0
-	// Reset v to the locks that have an author already. Each requested lock that differs becomes a new change.
+	needsFirstRecord := canBeLocked && len(v.LockChanges) == 0
+	// v.LockChanges is empty unless an undo has copied v. SetLocks resets the locks to what that list says. Each wanted
+	// lock that differs is then applied again, as a change with an author.
 	v.SetLocks(v.LockChanges)
 	if held != v.LegalHold {
 		c.changeLock(v, by, &ompb.LockChange{LegalHold: new(held)})
 	}
 	retentionDiffers := retention != v.Retention && !proto.Equal(retention, v.Retention)
-	if first || retentionDiffers {
+	if needsFirstRecord || retentionDiffers {
 		change := &ompb.LockChange{Retention: retention}
 		c.changeLock(v, by, change)
-		if retention == nil || c.isDefaultRetention(b, v, retention) { // a release may apply an earlier default instead
+		// DefaultAt marks a retention that follows from the bucket's default. If an attacker has set that default, a
+		// release of locks applies the earlier default instead.
+		if retention == nil || c.isDefaultRetention(b, v, retention) {
 			change.DefaultAt = change.By.Position
 		}
 	}
@@ -91,7 +94,7 @@ func (c *call) noteFirstLocks(b *ompb.BucketInfo, v *ompb.KeyInfo, by *ompb.Auth
 // isDefaultRetention reports whether r is the bucket's default, counted from now or, as for a copy from another store,
 // from the date of v.
 func (c *call) isDefaultRetention(b *ompb.BucketInfo, v *ompb.KeyInfo, r *ompb.Retention) bool {
-	return proto.Equal(r, b.ObjectLock.RetentionFrom(c.latest())) ||
+	return proto.Equal(r, b.ObjectLock.RetentionFrom(c.latestNow())) ||
 		proto.Equal(r, b.ObjectLock.RetentionFrom(v.ModifiedNs))
 }
 
@@ -111,12 +114,15 @@ func (c *call) replaceLocks(r *ompb.ReplaceLocks) (*ompb.Response, error) {
 			return nil, ozerr.New(ozerr.PreconditionFailed, "key %q has changed meanwhile: try again", version.Key)
 		}
 		v := proto.CloneOf(old)
+		// Left has the lock changes that remain after the release.
 		v.SetLocks(version.Left)
 		edits = append(edits, edit{old: old, new: v})
 	}
 	return nil, c.change(b, byRelease, edits...)
 }
 
+// setKeyLock sets the legal hold or the retention of a version, and records the caller as the author. Whether the old
+// retention allows the change is checked at the end, by changeKey.
 func (c *call) setKeyLock(b *ompb.BucketInfo, r *ompb.SetKeyLock) (*ompb.Response, error) {
 	if b.ObjectLock == nil {
 		return nil, ozerr.New(ozerr.NoObjectLock, "bucket %s has no object lock", b.Name)
@@ -130,7 +136,7 @@ func (c *call) setKeyLock(b *ompb.BucketInfo, r *ompb.SetKeyLock) (*ompb.Respons
 	case *ompb.SetKeyLock_LegalHold:
 		c.changeLock(v, nil, &ompb.LockChange{LegalHold: new(change.LegalHold)})
 	case *ompb.SetKeyLock_Retention:
-		if err := checkRetention(change.Retention, c.earliest()); err != nil {
+		if err := checkRetention(change.Retention, c.earliestNow()); err != nil {
 			return nil, err
 		}
 		v.Retention = change.Retention
@@ -141,6 +147,7 @@ func (c *call) setKeyLock(b *ompb.BucketInfo, r *ompb.SetKeyLock) (*ompb.Respons
 	default:
 		return nil, ozerr.New(ozerr.InvalidRequest, "the request has neither a retention nor a legal hold")
 	}
+	// The list of lock changes is limited. Before refusing, try to drop an extension that a later one has superseded.
 	if v.HasTooManyLockChanges(c.actor(), c.req.AccessKey) && FeatureLevel(c.tx) >= extensionLevel {
 		forgetExtension(v, c.actor(), c.req.AccessKey)
 	}

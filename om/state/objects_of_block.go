@@ -52,8 +52,8 @@ func AllBuckets(tx *table.Txn) map[uint64]*ompb.BucketInfo {
 	return buckets
 }
 
-// Of calls f for each version of an object that refers to the block, in order of Row, until f returns
-// false. Local 0 stands for all blocks of the container. Of starts after the row after.
+// Of calls f for each version, past version or part that refers to a block, until f returns false. local 0 stands for
+// all blocks of the container. To continue an earlier call, pass its last Reference.Row as after.
 func (r *References) Of(container, local uint64, after []byte, f func(Reference) bool) {
 	prefix := table.U64(container)
 	if local != 0 {
@@ -63,6 +63,7 @@ func (r *References) Of(container, local uint64, after []byte, f func(Reference)
 		if bytes.Equal(row, after) {
 			continue
 		}
+		// The row key is the block id, followed by the reference, whose first byte is its kind.
 		kind := row[blockIDSize]
 		found := Reference{
 			Row:   bytes.Clone(row),
@@ -81,7 +82,8 @@ func (r *References) Of(container, local uint64, after []byte, f func(Reference)
 	}
 }
 
-// version returns the version that a reference names, see referenceOf.
+// version returns the version or past version that a reference names, and its bucket. Either is nil if it does not
+// exist. A reference begins with one byte for its kind, and the bucket id.
 func (r *References) version(name reference) (*ompb.BucketInfo, *ompb.KeyInfo) {
 	b := r.buckets[binary.BigEndian.Uint64(name[1:])]
 	if b == nil {
@@ -92,6 +94,7 @@ func (r *References) version(name reference) (*ompb.BucketInfo, *ompb.KeyInfo) {
 		key := table.Removals.Get(r.c.tx, name[1:]).GetKey()
 		return b, table.Past.Get(r.c.tx, pastVersion{b.Id, key, lastPosition(name)}.row())
 	}
+	// The reference of a live version continues with its key, and ends with its order.
 	end := len(name) - orderSize
 	return b, r.c.findByOrder(b, string(name[referenceHead:end]), decodeOrder(name[end:]))
 }

@@ -31,7 +31,8 @@ func (c *call) isCreatedBy(b *ompb.BucketInfo, suspects ompb.Suspects) bool {
 }
 
 // openingsOfBucket returns the first page of ListOpenings: whether suspects have created the bucket, which of its
-// settings they have changed, and which snapshots they have deleted.
+// settings they have changed, and which snapshots they have deleted. Suspects are the credentials that an attacker has
+// had.
 func (c *call) openingsOfBucket(b *ompb.BucketInfo, suspects ompb.Suspects) *ompb.Openings {
 	page := &ompb.Openings{Created: c.isCreatedBy(b, suspects), Next: []byte{uploadsTable}}
 	h := c.history(b)
@@ -39,6 +40,7 @@ func (c *call) openingsOfBucket(b *ompb.BucketInfo, suspects ompb.Suspects) *omp
 	page.HasWrites = page.Created
 	page.HasPublicAcl = undoplan.IsPublicACL(b.Acl)
 	for _, name := range bucketsetting.Names() {
+		// open is a suspect's change that is still in effect. written also covers changes that were reverted.
 		open, written := c.openSetting(b, name, suspects)
 		page.HasWrites = page.HasWrites || written
 		if open != nil {
@@ -46,6 +48,7 @@ func (c *call) openingsOfBucket(b *ompb.BucketInfo, suspects ompb.Suspects) *omp
 		}
 	}
 	for _, s := range Snapshots(c.tx, b.Id) {
+		// A client's deletion only gives a snapshot an expiry. Earlier releases did not record who deleted it.
 		isDeleted := s.ExpiresNs != 0
 		mayBeBySuspect := s.DeletedBy == nil || suspects.Include(s.DeletedBy)
 		if isDeleted && mayBeBySuspect {
@@ -55,15 +58,18 @@ func (c *call) openingsOfBucket(b *ompb.BucketInfo, suspects ompb.Suspects) *omp
 	return page
 }
 
-// openSetting replays the history of a setting. open is nil unless the present value differs from one that suspects
-// have replaced. written says whether suspects have changed the setting at all.
+// openSetting finds out whether a suspect's change of a setting is still in effect, by replaying the setting's history.
+// If so, open has the present value and the one from before that change; otherwise it is nil. written says whether
+// suspects have changed the setting at all.
 func (c *call) openSetting(b *ompb.BucketInfo, name string,
 	suspects ompb.Suspects) (open *ompb.OpenSetting, written bool) {
+	// The ledger tracks which values suspects have replaced. Values are compared by their fingerprints.
 	var ledger blame.Ledger
 	replacedAt := map[string]uint64{} // by fingerprint: the raft index at which a value was last replaced
 	tainted := map[string]bool{}      // by fingerprint: the values in which a change of a suspect was in effect
 	// A row has the value before its change, so the result of a change is known only at the next row.
 	value := fingerprint(SettingBefore(c.tx, b, name, 0))
+	// The first change is the creation of the bucket, which starts from the unset value.
 	isSetAtCreation := name == bucketsetting.ACL || name == "tagging"
 	bySuspect := isSetAtCreation && c.isCreatedBy(b, suspects)
 	byUndo := false
@@ -71,7 +77,9 @@ func (c *call) openSetting(b *ompb.BucketInfo, name string,
 	advance := func(to *ompb.Setting) {
 		next := fingerprint(to)
 		earlier, _ := ledger.Earlier(value)
-		if byUndo { // an undo that brings a suspect's value back counts as the suspect's change
+		// An undo that brings a tainted value back counts as the suspect's change, unless that value is the very one
+		// that the suspects have replaced.
+		if byUndo {
 			bySuspect = tainted[next] && next != earlier
 		}
 		ledger.Note(value, next, bySuspect)

@@ -38,7 +38,8 @@ func (c *call) recordsAuthors() bool { return FeatureLevel(c.tx) >= authorsLevel
 func (c *call) mayBeSuspect() bool { return c.req.HasSigner() || c.req.User == "" }
 
 // listOpenings returns a page of the changes that suspects have made in a bucket, and that are still in effect. The
-// first page has the settings; the later ones have the uploads, and then the versions.
+// first page has the settings; the later ones have the uploads, and then the versions. Suspects are the credentials
+// that an attacker has had. The first byte of r.From says in which table the search continues.
 func (c *call) listOpenings(r *ompb.ListOpenings) (*ompb.Response, error) {
 	if !r.ComparesBytes { // only the commands of earlier releases lack this flag
 		return nil, ozerr.New(ozerr.NotSupported, "this command is of an earlier version: use that of the server")
@@ -50,20 +51,23 @@ func (c *call) listOpenings(r *ompb.ListOpenings) (*ompb.Response, error) {
 	var page *ompb.Openings
 	if len(r.From) == 0 {
 		page = c.openingsOfBucket(b, r.Suspects)
-	} else if err := checkCopied(b); err != nil {
+	} else if err := checkForkComplete(b); err != nil {
 		return nil, err
 	} else if r.From[0] == uploadsTable {
 		page = c.openUploads(b, r.Suspects, r.From)
 	} else {
 		page = c.openVersions(b, r)
 	}
+	// The response repeats the flag, which servers of earlier releases do not set.
 	page.ComparesBytes = true
 	return &ompb.Response{Result: &ompb.Response_Openings{Openings: page}}, nil
 }
 
-// openUploads searches a page of the uploads. An upload gives its ACL, tags and locks to the object, whoever completes
-// that upload. from is the number of the table, followed by the end of a row key.
+// openUploads returns a page of the unfinished uploads that suspects have created with an ACL, tags or locks. They
+// matter because the object gets these from the upload, whoever completes it. from is the page token: one byte with the
+// number of the table, and then a row key without its bucket id.
 func (c *call) openUploads(b *ompb.BucketInfo, suspects ompb.Suspects, from []byte) *ompb.Openings {
+	// Unless the page fills up, the search continues with the current versions.
 	page := &ompb.Openings{Next: []byte{keysTable}}
 	searched := 0
 	for row, u := range table.Uploads.Scan(c.tx, table.U64(b.Id), append(table.U64(b.Id), from[1:]...)) {
@@ -87,7 +91,8 @@ func (c *call) openUploads(b *ompb.BucketInfo, suspects ompb.Suspects, from []by
 }
 
 // openVersions searches a page of one table of versions for ACLs and tags that suspects have changed. Past versions are
-// only counted. r.From is the number of the table, followed by the end of a row key.
+// only counted. r.From is the page token: one byte with the number of the table, and then a row key without its bucket
+// id.
 func (c *call) openVersions(b *ompb.BucketInfo, r *ompb.ListOpenings) *ompb.Openings {
 	number := min(r.From[0], pastTable)
 	rows := []table.KeyTable{keysTable: table.Keys, versionsTable: table.Versions, pastTable: table.Past}[number]
@@ -121,6 +126,7 @@ func (c *call) openVersions(b *ompb.BucketInfo, r *ompb.ListOpenings) *ompb.Open
 			page.Versions = append(page.Versions, open)
 		}
 	}
+	// This table is finished, so the next page begins with the next one. pastTable is the last.
 	if number != pastTable {
 		page.Next = []byte{number + 1}
 	}
@@ -154,6 +160,7 @@ func (c *call) mayHaveRemoved(r *ompb.ListOpenings, b *ompb.BucketInfo, pastRow 
 // openLabels replays the changes of the ACL and the tags of a version. The result has each of the two only if a change
 // of a suspect is still in effect.
 func openLabels(v *ompb.KeyInfo, suspects ompb.Suspects) *ompb.OpenVersion {
+	// A ledger tracks which values suspects have replaced, and whether somebody has reverted that.
 	var acl, tags blame.Ledger
 	for i, change := range v.LabelChanges {
 		// A change records only the labels before it. Its result is in the next change, or else in v.
@@ -167,12 +174,16 @@ func openLabels(v *ompb.KeyInfo, suspects ompb.Suspects) *ompb.OpenVersion {
 				return
 			}
 			ledger.Note(from, to, bySuspect)
-			if !suspects.Include(lastAuthor(change)) { // of several merged changes, the last was somebody else's
+			// An entry can stand for several merged changes. If the last author is no suspect, a second note tells the
+			// ledger that somebody else has changed the value since.
+			if !suspects.Include(lastAuthor(change)) {
 				ledger.Note(to, to, false)
 			}
 		}
 		granted := aclText(v.Owner, change.Before.GetAcl())
-		if change.Merged && bySuspect { // one of the merged changes may have made v private
+		// The ACLs between merged changes are unknown, and one may have been private. So assume that v was private
+		// before the suspect's change, and forget all earlier ACLs.
+		if change.Merged && bySuspect {
 			acl = blame.Ledger{}
 			granted = ""
 		}

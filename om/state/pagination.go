@@ -10,8 +10,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// page returns the page size of a listing: limit, at most 1000; 0 stands for 1000.
-func page(limit uint32) int {
+// pageSize returns the page size of a listing: limit, at most 1000; 0 stands for 1000.
+func pageSize(limit uint32) int {
 	if limit == 0 || limit > 1000 {
 		return 1000
 	}
@@ -21,7 +21,7 @@ func page(limit uint32) int {
 // pageLimit ends a page early after 1 MiB of metadata and ACLs, so that the response fits into a message.
 type pageLimit struct{ entries, bytes int }
 
-func newPageLimit(limit uint32) pageLimit { return pageLimit{page(limit), 1 << 20} }
+func newPageLimit(limit uint32) pageLimit { return pageLimit{pageSize(limit), 1 << 20} }
 
 func (p *pageLimit) reached(entries int) bool { return entries == p.entries || p.bytes <= 0 }
 

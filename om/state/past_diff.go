@@ -19,9 +19,10 @@ func (c *call) diffKeys(b *ompb.BucketInfo, r *ompb.DiffKeys) (*ompb.Response, e
 		walks[i].seek(afterName(r.After))
 	}
 	diff := &ompb.KeyDiff{}
-	limit := page(r.Limit)
+	limit := pageSize(r.Limit)
 	for examined := 0; ; examined++ {
 		key := firstKey(walks[0].key(), walks[1].key())
+		// Both walks have ended, so there is no next page.
 		if key == "" {
 			diff.Next = ""
 		}

@@ -34,9 +34,10 @@ func NextRemoval(tx *table.Txn, bucket uint64, from []byte) uint64 {
 	return 0
 }
 
-// expireHistory drops past versions in the order of their removal, up to the index that the leader has chosen
-// (om/history/undo_window.go). Pinned versions are skipped, and are revisited only after unpin. Thinning also skips
-// versions written before r.WrittenFrom, and relies on the leader to remember its progress.
+// expireHistory drops a page of past versions in the order of their removal, up to r.ToIndex. It has two modes.
+// Ordinary expiry drops all versions, and stores its progress in h.SweptTo. Thinning frees space early: it spares
+// versions written before r.WrittenFrom, and the leader remembers its progress. Both modes skip what a snapshot or a
+// fork has pinned.
 func (c *call) expireHistory(r *ompb.ExpireHistory) (*ompb.Response, error) {
 	out := &ompb.Dropped{}
 	h := table.Histories.Get(c.tx, table.U64(r.BucketId))
@@ -62,6 +63,7 @@ func (c *call) expireHistory(r *ompb.ExpireHistory) (*ompb.Response, error) {
 			out.Kept++
 		} else if isSpared(r, rm, v) {
 			out.Kept++
+			// A version that is spared for its age can still lose the bytes that were appended recently.
 			if losesAppends(r, rm, v) {
 				c.dropAppends(h, rm, r.WrittenFrom, out)
 			}
@@ -74,14 +76,14 @@ func (c *call) expireHistory(r *ompb.ExpireHistory) (*ompb.Response, error) {
 				noteThinned(h, rm, v.GetWrittenIndex())
 				c.noteLossForUndo(h, rm, v)
 			} else {
-				loseStates(h, rm.removed.index, rm.TimeNs)
+				noteLostStates(h, rm.removed.index, rm.TimeNs)
 			}
 		}
 		if !thins {
 			h.SweptTo = append(rm.removalRow(), 0)
 		}
 	}
-	c.putOrForget(r.BucketId, h)
+	c.putOrDeleteHistory(r.BucketId, h)
 	return droppedResponse(out), nil
 }
 
@@ -116,10 +118,13 @@ func (c *call) dropAppends(h *ompb.BucketHistory, rm removal, from uint64, out *
 	}
 	whole := table.Past.Get(c.tx, rm.row())
 	v := withoutAppends(proto.CloneOf(whole), from-1)
-	c.moved = 0 // for reserveMoves, each version is a request of its own
+	// Each version counts as a request of its own towards the limit of blocks that one raft entry may change.
+	c.moved = 0
+	// Give up if there is nothing to cut off, or if the raft entry is full.
 	if v.Size == whole.Size || c.reserveMoves(len(whole.Blocks)) != nil {
 		return
 	}
+	// Release the blocks that only the whole version has, and store the truncated version in its row.
 	c.removeReference(rm.reference(), whole.Blocks, v.Blocks)
 	c.freeLayout(table.Past.Detach(c.tx, rm.row()))
 	table.Past.Put(c.tx, c.index, rm.row(), v)
@@ -127,13 +132,16 @@ func (c *call) dropAppends(h *ompb.BucketHistory, rm removal, from uint64, out *
 	out.Bytes += whole.Size - v.Size
 	out.FreedBytes = c.freed
 	noteThinned(h, rm, from)
-	h.ThinnedOthers = max(h.ThinnedOthers, rm.removed.index) // anybody may have appended
+	// Another user may have appended these bytes, so an undo for one user may now be incomplete too.
+	h.ThinnedOthers = max(h.ThinnedOthers, rm.removed.index)
 }
 
-// noteThinned records that the version of rm is missing from all states between the index written and its removal.
+// noteThinned records that a past version was evicted early, and so is missing from the states between the raft index
+// written and its removal rm. The history keeps one range for all such states, from ThinnedFrom to ThinnedIndex, which
+// this call widens.
 func noteThinned(h *ompb.BucketHistory, rm removal, written uint64) {
-	first := h.ThinnedIndex <= h.OldestIndex // any earlier thinning has left the undo window
-	if first || written < h.ThinnedFrom {
+	rangeHasExpired := h.ThinnedIndex <= h.OldestIndex // any earlier thinning has left the undo window
+	if rangeHasExpired || written < h.ThinnedFrom {
 		h.ThinnedFrom = written
 	}
 	if rm.removed.index > h.ThinnedIndex {
@@ -142,7 +150,9 @@ func noteThinned(h *ompb.BucketHistory, rm removal, written uint64) {
 	}
 }
 
-// noteLossForUndo records which kinds of undo need an evicted version even if their target state does not show it.
+// noteLossForUndo records the eviction of v for three kinds of undo, which need v even if the state to which they
+// return does not show it. Each kind has a field with the raft index of its last lost removal, so that such an undo can
+// warn.
 func (c *call) noteLossForUndo(h *ompb.BucketHistory, rm removal, v *ompb.KeyInfo) {
 	if v.Author() != rm.User { // an undo of rm.User's changes would restore the version
 		h.ThinnedOthers = max(h.ThinnedOthers, rm.removed.index)
@@ -155,6 +165,7 @@ func (c *call) noteLossForUndo(h *ompb.BucketHistory, rm removal, v *ompb.KeyInf
 	if len(c.targets(rm.bucket).Targets) == 0 || onlyOverwritten {
 		return
 	}
+	// A target may have missed it if the bucket has no rules now, or if fewer targets were told than the rules select.
 	if b := BucketOf(c.tx, h); c.replicatedTo(b) == nil || rm.SentTo < c.targetsOfRemoval(b, v) {
 		h.ThinnedUnsent = max(h.ThinnedUnsent, rm.removed.index)
 	}
@@ -184,6 +195,7 @@ func (c *call) purgeHistory(r *ompb.PurgeHistory) (*ompb.Response, error) {
 		return nil, err
 	}
 	h := c.history(b)
+	// With r.Snapshots, the purge also drops pinned versions, and an unfinished fork still has to copy those.
 	if copyingForks(h) > 0 && r.Snapshots {
 		return nil, ozerr.New(ozerr.InvalidBucketState, "a fork of bucket %s is being copied: try again later", b.Name)
 	}
@@ -194,12 +206,13 @@ func (c *call) purgeHistory(r *ompb.PurgeHistory) (*ompb.Response, error) {
 			out.Shared++
 		}
 	}
+	// The last page names the forks, which may have their own copies of the purged objects.
 	if out.Next == nil {
 		out.Forks = c.forksOf(b)
 	}
 	// Record the purge even if nothing was dropped, because the backup may hold data that the bucket did not keep.
 	c.changeBackupNeeds(func(n *ompb.BackupNeeds) { n.PurgedNs = c.now() })
-	c.putOrForget(b.Id, h)
+	c.putOrDeleteHistory(b.Id, h)
 	return droppedResponse(out), nil
 }
 
@@ -211,6 +224,7 @@ func (c *call) purgePage(b *ompb.BucketInfo, h *ompb.BucketHistory,
 	for i, p := range c.pastVersions(b, r.Prefix, r.After) {
 		blocks := table.Past.Get(c.tx, p.row()).GetBlocks()
 		rm := removal{p, table.Removals.Get(c.tx, p.removalRow())}
+		// pastVersions returns one version more than a page: the beginning of the next page.
 		if i == dropPage {
 			out.Next = p.row()
 			break
@@ -220,6 +234,7 @@ func (c *call) purgePage(b *ompb.BucketInfo, h *ompb.BucketHistory,
 			out.Locked++
 			continue
 		}
+		// What a snapshot or a fork shows goes only if the request includes snapshots.
 		if rm.pinned(h) && !r.Snapshots {
 			out.Kept++
 			continue
@@ -229,8 +244,10 @@ func (c *call) purgePage(b *ompb.BucketInfo, h *ompb.BucketHistory,
 			break
 		}
 		c.markIncomplete(b, showing)
+		// After a purge of the whole bucket, the earlier states can no longer be read. After that of a prefix they can,
+		// and PurgedIndex tells an undo that they may lack keys.
 		if r.Prefix == "" {
-			loseStates(h, p.removed.index, rm.GetTimeNs())
+			noteLostStates(h, p.removed.index, rm.GetTimeNs())
 		} else {
 			h.PurgedIndex = max(h.PurgedIndex, p.removed.index)
 		}
@@ -291,7 +308,8 @@ func (c *call) drop(h *ompb.BucketHistory, p pastVersion, out *ompb.Dropped) boo
 		c.tx.Corrupt("a soft-deleted object is missing")
 		return false
 	}
-	c.moved = 0 // for reserveMoves, each version is a request of its own
+	// Each version counts as a request of its own towards MaxMoved, the limit of blocks per raft entry.
+	c.moved = 0
 	if c.reserveMoves(len(v.Blocks)) != nil {
 		return false
 	}
@@ -302,11 +320,13 @@ func (c *call) drop(h *ompb.BucketHistory, p pastVersion, out *ompb.Dropped) boo
 	h.Bytes -= v.Size
 	out.Objects++
 	out.Bytes += v.Size
+	// c.freed is already the total of the whole request.
 	out.FreedBytes = c.freed
 	return true
 }
 
-// replacePastLocks releases locks in the history, so that no undo brings them back.
+// replacePastLocks releases locks in the history, so that no undo brings them back. It checks all versions before it
+// changes any. Left has the lock changes that remain.
 func (c *call) replacePastLocks(versions []*ompb.ReplaceLocks_Version) error {
 	past := make([]*ompb.KeyInfo, len(versions))
 	for i, version := range versions {

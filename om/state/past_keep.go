@@ -50,9 +50,12 @@ func wasCurrent(v *ompb.KeyInfo, removed position) bool { return v.CurrentSince 
 // moveToPast moves a removed version and its block references to the history, and reports whether the history has kept
 // the version. next is the version that replaces v, or nil.
 func (c *call) moveToPast(b *ompb.BucketInfo, why cause, v, next *ompb.KeyInfo) bool {
+	// Erased means that a bucket with versioning loses the version for good.
 	r := &ompb.Removal{CurrentSince: v.CurrentSince, Erased: b.Versioning != ""}
 	if !isCurrent(v) {
-		r.CurrentSince = c.index // its period is empty, so no state shows this row
+		// Reads of the past show a version from CurrentSince until its removal. They must not show a noncurrent
+		// version, so it gets an empty period, both here and in its own row below.
+		r.CurrentSince = c.index
 	}
 	if !c.becomesPast(b, why, v, next, r) {
 		return false
@@ -97,7 +100,8 @@ func (c *call) snapshotsLoseTags(b *ompb.BucketInfo, e *edit) bool {
 // undo, would grant access that has been revoked. Copies that a snapshot shows keep their tags.
 func (c *call) changeCopies(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 	h := c.history(b)
-	// The history gets a copy only when a period as the current version ends.
+	// The history gets a copy when a version stops being current. So a version that has been current ever since it was
+	// added has no copies, and the search can be skipped.
 	inFirstPeriod := v.CurrentSince == v.AddedIndex && !v.ByUndo
 	neverCopied := isCurrent(v) && inFirstPeriod
 	if h.Objects == 0 || neverCopied {
@@ -105,20 +109,21 @@ func (c *call) changeCopies(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 	}
 	it := table.Past.Iter(c.tx, table.VersionsKey(b.Id, v.Key))
 	defer it.Close()
+	// Past versions are sorted by their removal, and no copy of v was removed before v was written.
 	for ok := it.Seek(table.PastKey(b.Id, v.Key, v.WrittenIndex, 0)); ok; ok = it.Next() {
 		head := table.Past.DecodeHead(it)
 		removed := lastPosition(it.Key())
 		if head.SameVersion(v) {
-			p := table.Past.Brief(c.tx, it.Key())
-			before := labelsOf(p)
+			pastCopy := table.Past.Brief(c.tx, it.Key())
+			before := labelsOf(pastCopy)
 			if !pinned(h, head.CurrentSince, removed.index) {
-				p.Meta = v.Meta
+				pastCopy.Meta = v.Meta
 			}
-			p.Acl = v.Acl
-			p.RelabelledIndex = v.RelabelledIndex
-			c.addLabelChange(p, before, nil)
-			p.SetLocks(v.LockChanges)
-			table.Past.Change(c.tx, it.Key(), p)
+			pastCopy.Acl = v.Acl
+			pastCopy.RelabelledIndex = v.RelabelledIndex
+			c.addLabelChange(pastCopy, before, nil)
+			pastCopy.SetLocks(v.LockChanges)
+			table.Past.Change(c.tx, it.Key(), pastCopy)
 		}
 		if wasCurrent(head, removed) && head.CurrentSince >= v.CurrentSince {
 			return // this period is v's last one or a later one, so no copy of v follows
@@ -126,13 +131,16 @@ func (c *call) changeCopies(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 	}
 }
 
-// becomesPast fills in r, updates the bucket's history, and reports whether v is to be kept as a past version.
+// becomesPast decides whether the history keeps v, which is being removed or made noncurrent. next is the version that
+// replaces v, or nil. The function also fills in the removal r, and notes the change in the bucket's history.
 func (c *call) becomesPast(b *ompb.BucketInfo, why cause, v, next *ompb.KeyInfo, r *ompb.Removal) bool {
 	r.Size = v.Size
 	r.AddedIndex = v.AddedIndex
 	r.Overwritten = next != nil && !next.DeleteMarker
+	// The list of change sets shows neither removed delete markers nor what an administrator's undo has replaced.
 	r.Unlisted = v.DeleteMarker || !why.listed
 	r.ByUndo = why.undo
+	// SentTo counts the targets of replication that are told of the removal, or need not be, as after an expiration.
 	if why.replicates || why.expires {
 		r.SentTo = c.targetsOfRemoval(b, v)
 	}
@@ -145,13 +153,15 @@ func (c *call) becomesPast(b *ompb.BucketInfo, why cause, v, next *ompb.KeyInfo,
 	case pinned(h, r.CurrentSince, c.index): // a snapshot or a fork shows v
 		return true
 	case !c.windowOpen(h):
-		loseStates(h, c.index, c.latest())
+		// Without an undo window, v is gone, and so the earlier states are incomplete.
+		noteLostStates(h, c.index, c.latestNow())
 		return false
 	case r.Erased: // a bucket with versioning loses v, which an undo puts back however briefly it existed
 		return true
 	}
 	// A version that is written and replaced within one second cannot be addressed by time, and need not be kept. A key
 	// that one user rewrites constantly therefore leaves one past version per second.
+	// LastIndex is the first raft entry of the present second.
 	withinSecond := r.Overwritten && v.AddedIndex >= c.clusterHistory().LastIndex
 	byItsWriter := v.MadeCurrentBy() == c.actor() && !why.undo
 	if withinSecond && byItsWriter {
@@ -182,6 +192,7 @@ func (c *call) resendRemoval(b *ompb.BucketInfo, p pastVersion) {
 	for _, t := range c.replicatedTo(b) {
 		c.markRemoved(b, t, v, wasNewest)
 	}
+	// Record how many targets know of the removal now, so that the next undo does not send it again.
 	r.SentTo = c.targetsOfRemoval(b, v)
 	table.Removals.Put(c.tx, p.removalRow(), r)
 }
@@ -190,7 +201,7 @@ func (c *call) resendRemoval(b *ompb.BucketInfo, p pastVersion) {
 func (c *call) addRemoval(b *ompb.BucketInfo, v *ompb.KeyInfo, r *ompb.Removal) pastVersion {
 	p := pastVersion{b.Id, v.Key, position{c.index, c.tx.Ordinal(c.index)}}
 	r.Key = v.Key
-	r.TimeNs = c.latest()
+	r.TimeNs = c.latestNow()
 	r.User = c.actor()
 	table.Removals.Put(c.tx, p.removalRow(), r)
 	h := c.history(b)

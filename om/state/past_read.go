@@ -11,7 +11,8 @@ import (
 // The state of a bucket at a raft index consists of the versions that were current at that index. These
 // versions are now in table.Keys or table.Past.
 
-// objectAt returns the complete version that a key had in a state. If at is nil, it calls existingObject.
+// objectAt returns the complete version that a key had at the point in time at. If at is nil, it returns the stored
+// version with the id, or the current one if id is "".
 func (c *call) objectAt(b *ompb.BucketInfo, key, id string, at *ompb.At) (*ompb.KeyInfo, error) {
 	if at == nil {
 		return c.existingObject(b, key, id)
@@ -32,15 +33,16 @@ func (c *call) objectAt(b *ompb.BucketInfo, key, id string, at *ompb.At) (*ompb.
 // versionAt returns the complete version that a key has in a state, or nil.
 func (c *call) versionAt(b *ompb.BucketInfo, key string, at uint64) (v *ompb.KeyInfo) {
 	switch f := b.Fork; {
-	case !c.inSource(b, key):
+	case !c.isOnlyInSource(b, key):
 		v = c.storedAt(b.Id, key, at)
 	case at >= f.CreatedIndex: // before its creation, the fork had no keys
 		v = forked(b, c.storedAt(f.SourceId, key, f.SourceIndex))
 	}
-	return latest(v)
+	return asLatest(v)
 }
 
-// storedAt is like versionAt, but never reads from the source bucket of a fork.
+// storedAt returns the complete version that was current for a key at the raft index at, or nil. It reads only the
+// bucket's own rows, and never those of a fork's source.
 func (c *call) storedAt(bucket uint64, key string, at uint64) *ompb.KeyInfo {
 	if v := c.load(table.Keys, table.ObjectKey(bucket, key), at); v != nil && v.CurrentSince <= at {
 		return v
@@ -144,6 +146,7 @@ func firstKey(a, b string) string {
 // take advances the walk past key, which must not sort after w.key(). It returns the version that the key has in the
 // state, or nil.
 func (w *keyWalk) take(key string) (v *ompb.KeyInfo) {
+	// The version of the state is either still current, or among the past versions. Both iterators must move on.
 	if w.inKeys && table.Keys.Name(w.keys) == key {
 		v = w.visible(table.Keys, w.keys)
 		w.inKeys = w.keys.Next()
@@ -155,7 +158,7 @@ func (w *keyWalk) take(key string) (v *ompb.KeyInfo) {
 		w.skipPast(table.After(table.VersionsKey(w.bucket.Id, key)))
 	}
 	if w.source != nil { // a fork shows the version of its source until the key is copied
-		if original := w.source.take(key); original != nil && w.c.inSource(w.bucket, key) {
+		if original := w.source.take(key); original != nil && w.c.isOnlyInSource(w.bucket, key) {
 			return forked(w.bucket, original)
 		}
 	}
@@ -184,7 +187,8 @@ func (w *keyWalk) skipPast(row []byte) {
 	}
 }
 
-// visible returns the version in a row as the state shows it, or nil if it became current later.
+// visible returns the version under the iterator as it was at the raft index w.at, or nil if it became current only
+// later.
 func (w *keyWalk) visible(rows table.KeyTable, it *table.Iter) (v *ompb.KeyInfo) {
 	switch w.detail {
 	case headOnly:
@@ -198,6 +202,7 @@ func (w *keyWalk) visible(rows table.KeyTable, it *table.Iter) (v *ompb.KeyInfo)
 		return nil
 	}
 	if v.Generation > w.at { // something was appended later
+		// Cutting off appends needs the blocks and parts, even if the caller does not want them.
 		v = withoutAppends(rows.Decode(it), w.at)
 		if w.detail != withBlocks {
 			v.Blocks = nil
@@ -213,16 +218,16 @@ func (c *call) listKeysAt(b *ompb.BucketInfo, r *ompb.ListKeys) (_ *ompb.Respons
 	list := &ompb.KeyList{}
 	limit := newPageLimit(r.Limit)
 	at := uint64(present)
-	d := headOnly
+	wanted := headOnly
 	if r.At != nil {
 		if at, err = c.resolve(b, r.At); err != nil {
 			return nil, err
 		}
 	}
 	if r.Metadata {
-		d = withMetadata
+		wanted = withMetadata
 	}
-	w := c.walkKeysAt(b, at, r.Prefix, d)
+	w := c.walkKeysAt(b, at, r.Prefix, wanted)
 	defer w.close()
 	w.seek(listingStart(r.After, r.Prefix, r.Delimiter))
 	skipped := 0
@@ -230,8 +235,10 @@ func (c *call) listKeysAt(b *ompb.BucketInfo, r *ompb.ListKeys) (_ *ompb.Respons
 		v := w.take(key)
 		switch common, isCommon := commonPrefix(key, r.Prefix, r.Delimiter); {
 		case v == nil:
-			// A page that ended at a common prefix would make the next one skip all its keys.
+			// The key exists only in other states.
 			skipped++
+			// The page must not end at a key such as "dir/", which equals its common prefix: the next page would take
+			// the prefix for listed, and skip all keys below it.
 			if skipped >= maxExamined && key != common {
 				list.Truncated = true
 				list.Next = key

@@ -20,10 +20,11 @@ type SharingPage struct {
 	Next      []byte // where the next page begins; nil: this is the last page
 }
 
-// MeasureSharing finds the bytes of a bucket's past versions that are counted elsewhere: those that an object or an
-// upload of any bucket has too, as after a rename, and those that an earlier past version has. Versions that were
-// written up to the raft index old count as older than a day; 0 means that all may be.
-func MeasureSharing(tx *table.Txn, bucket, old uint64, from []byte) (page SharingPage) {
+// MeasureSharing examines a page of a bucket's past versions, beginning at the removal from. It adds up the shared
+// bytes, which a live object, an upload or an earlier past version has too, as after a rename. It also adds up the
+// bytes that an eviction would free. dayAgo is the raft index of a day ago; if it is 0 (unknown), nothing counts as
+// evictable.
+func MeasureSharing(tx *table.Txn, bucket, dayAgo uint64, from []byte) (page SharingPage) {
 	h := table.Histories.Get(tx, table.U64(bucket))
 	references := table.References.Iter(tx, nil)
 	defer references.Close()
@@ -35,8 +36,8 @@ func MeasureSharing(tx *table.Txn, bucket, old uint64, from []byte) (page Sharin
 		v := table.Past.Get(tx, rm.row())
 		page.Shared += sharedBytes(references, rm.reference(), v)
 		// A version that the bucket had a day ago is never evicted.
-		existedDayAgo := v.GetWrittenIndex() <= old && old < rm.removed.index
-		isGuarded := old == 0 || existedDayAgo
+		existedDayAgo := v.GetWrittenIndex() <= dayAgo && dayAgo < rm.removed.index
+		isGuarded := dayAgo == 0 || existedDayAgo
 		if !isGuarded && !rm.pinned(h) {
 			page.Evictable += soleBytes(tx, v)
 		}
@@ -74,15 +75,19 @@ func sharedBytes(references *table.Iter, own reference, v *ompb.KeyInfo) uint64 
 	return size
 }
 
-// isCountedElsewhere reports whether a block belongs to something else than the past version with the reference own. A
-// block that only past versions have belongs to the first of them. Their references sort before all others.
+// isCountedElsewhere reports whether the bytes of a block count for something other than the past version whose
+// reference is own. They count for a live version or a part if one refers to the block, and otherwise for the first
+// past version that does.
 func isCountedElsewhere(references *table.Iter, id blockID, own reference) bool {
 	block := id.row()
+	// The reference rows of a block are sorted by kind, and those of past versions come first. hasReferenceFrom moves
+	// the iterator to the block's first reference of this kind or a later one.
 	hasReferenceFrom := func(kind byte) bool {
 		return references.Seek(append(id.row(), kind)) && bytes.HasPrefix(references.Key(), block)
 	}
 	if hasReferenceFrom(pastReferenceKind + 1) { // a later kind: the reference of a part or a version
 		return true
 	}
+	// Only past versions refer to the block. Is the first of them another one than own?
 	return hasReferenceFrom(pastReferenceKind) && !bytes.Equal(references.Key()[len(block):], own)
 }

@@ -27,8 +27,11 @@ func (c *call) measureSnapshots(b *ompb.BucketInfo, all []*ompb.SnapshotInfo) {
 func ProtectedBytes(tx *table.Txn, bucket uint64, h *ompb.BucketHistory, index uint64) (bytes uint64) {
 	for rm := range removals(tx, bucket, nil, present, math.MaxInt) {
 		v := table.Past.Head(tx, rm.row())
+		// An original is a version that the bucket held just before the index.
 		original := v.GetWrittenIndex() < index && index <= rm.removed.index
+		// The removals of an administrator's undo are unlisted.
 		alwaysProtected := rm.pinned(h) || rm.Unlisted
+		// Each append raises the generation to its raft index.
 		unchangedOriginal := original && v.GetGeneration() < index
 		if alwaysProtected || unchangedOriginal {
 			bytes += v.GetSize()

@@ -438,7 +438,7 @@ func TestUndelete(t *testing.T) {
 	m.wants(undelete(b.Id, ""), ozerr.BucketNotFound)
 	tx = m.db.View()
 	defer tx.Discard()
-	if table.Documents.Has(tx, table.DocumentKey(b.Id, "policy")) || table.Usage.Get(tx, bucketUsage(b)) != nil {
+	if table.Documents.Has(tx, table.DocumentKey(b.Id, "policy")) || table.Usage.Get(tx, bucketUsageRow(b)) != nil {
 		t.Error("rows of the deleted bucket are left")
 	}
 }

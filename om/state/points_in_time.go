@@ -24,11 +24,12 @@ func seconds(ns int64) int64 { return ns / int64(time.Second) }
 // nextSecond returns the beginning of the second after a time.
 func nextSecond(ns int64) int64 { return (seconds(ns) + 1) * int64(time.Second) }
 
-// notePointInTime adds a row to table.PointsInTime if this raft entry is the first in its second. All requests of the
-// entry had arrived when the first request got its timestamp, so they all belong to that second.
+// notePointInTime records which raft index belongs to the present second, so that a time can later be translated to a
+// state. Only the first entry of each second gets a row. One call per entry is enough, because all requests of the
+// entry had arrived when the first of them got its timestamp.
 func (c *call) notePointInTime() {
 	all := c.clusterHistory()
-	second := seconds(c.latest())
+	second := seconds(c.latestNow())
 	if second == all.LastSecond {
 		return
 	}
@@ -46,6 +47,8 @@ func (c *call) newestIndex() uint64 { return max(c.index, c.tx.Index()) }
 // if table.PointsInTime no longer reaches back that far.
 func IndexAt(tx *table.Txn, ns int64) uint64 { return (&call{tx: tx}).indexAt(ns) }
 
+// indexAt returns the raft index of the state at the time ns, rounded down to a whole second. It returns 0 if the
+// history does not reach back that far.
 func (c *call) indexAt(ns int64) uint64 {
 	if ns < c.clusterHistory().GetOldestNs() {
 		return 0
@@ -56,6 +59,7 @@ func (c *call) indexAt(ns int64) uint64 {
 			return binary.BigEndian.Uint64(index) - 1
 		}
 	}
+	// Nothing has changed since then.
 	return c.newestIndex()
 }
 
@@ -66,7 +70,8 @@ func (c *call) resolve(b *ompb.BucketInfo, at *ompb.At) (uint64, error) {
 	switch {
 	case err != nil:
 		return 0, err
-	case at.GetIndex() > index: // a future index would be an alias for the present
+	case at.GetIndex() > index:
+		// resolveWhatIsLeft has lowered the requested index to the newest one, so that state does not exist yet.
 		return 0, ozerr.New(ozerr.InvalidRequest, "@%d is in the future", at.GetIndex())
 	case !incomplete || at.GetSnapshot() != "": // a snapshot lacks only objects that were purged on purpose
 		return index, nil
@@ -79,10 +84,12 @@ func (c *call) resolve(b *ompb.BucketInfo, at *ompb.At) (uint64, error) {
 // outside its undo window. index is the raft index to which at resolves.
 func (c *call) checkInWindow(b *ompb.BucketInfo, at *ompb.At, index uint64) error {
 	h := c.history(b)
+	// ns is 0 if at is a snapshot or a raft index.
 	ns := at.GetTimeNs()
 	oldest := c.clusterHistory().OldestNs
 	switch {
 	case ns != 0 && seconds(ns) <= seconds(b.CreatedNs):
+		// A time stands for the beginning of its second, so the second of the creation is too early as well.
 		return ozerr.New(ozerr.HistoryExpired, `bucket %s exists only since %s; if an earlier one had this name, `+
 			`"ozone undo %[1]s" shows it`, b.Name, formatNS(nextSecond(b.CreatedNs)))
 	case ns != 0 && ns < oldest, hasExpired(h, index):
@@ -108,8 +115,9 @@ func isThinned(h *ompb.BucketHistory, index uint64) bool {
 	return inThinnedRange && !slices.Contains(h.Pins, index)
 }
 
-// resolveWhatIsLeft returns the raft index of the state that at names, and whether versions of that state may have been
-// dropped. For a time before all rows of table.PointsInTime, the result is the oldest state that they name.
+// resolveWhatIsLeft returns the raft index of the state that at names, or of the newest state if at is nil. Unlike
+// resolve, it accepts a state that may have lost versions, and reports it as incomplete. A time before the beginning of
+// the history yields the oldest known state.
 func (c *call) resolveWhatIsLeft(b *ompb.BucketInfo, at *ompb.At) (index uint64, incomplete bool, err error) {
 	all := c.clusterHistory()
 	h := c.history(b)
@@ -124,7 +132,9 @@ func (c *call) resolveWhatIsLeft(b *ompb.BucketInfo, at *ompb.At) (index uint64,
 		if p.TimeNs < all.OldestNs {
 			return c.indexAt(all.OldestNs), true, nil
 		}
-		if seconds(p.TimeNs) <= all.LastSecond { // any rows for later seconds are from a clock that was ahead
+		// A time after the last change means the newest state. It is not looked up, because a clock that was ahead may
+		// have left rows for later seconds.
+		if seconds(p.TimeNs) <= all.LastSecond {
 			index = c.indexAt(p.TimeNs)
 		}
 	}
@@ -143,6 +153,7 @@ func (c *call) expirePointsInTime(r *ompb.ExpireMoments) (*ompb.Response, error)
 	for _, row := range pointsInTimeBefore(c.tx, r.BeforeNs, maxPointsInTime) {
 		table.PointsInTime.Delete(c.tx, row)
 		second := int64(binary.BigEndian.Uint64(row))
+		// Times up to the end of this second can no longer be translated to a raft index.
 		all.OldestNs = max(all.OldestNs, (second+1)*int64(time.Second))
 		table.ClusterHistory.Put(c.tx, nil, all)
 	}

@@ -45,6 +45,7 @@ func (c *call) setQuota(r *ompb.SetQuota) (*ompb.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	// This lookup fails if the quota is that of a volume or a user.
 	if b, err := c.sharedBucket(r.Of.GetBucket(), ""); err == nil {
 		recordChange := c.watchSettings(b, bucketsetting.Quota) // only the quotas of buckets have a history
 		defer recordChange()

@@ -17,6 +17,7 @@ func ReadAhead(view *table.Txn, req *ompb.Request) {
 		return
 	}
 	if b, err := (&call{tx: view, req: req}).sharedBucket(r.Ref, ""); err == nil {
+		// With versioning, a key without a current version may have a delete marker.
 		if row := table.ObjectKey(b.Id, r.Key); !table.Keys.Has(view, row) && b.Versioning != "" {
 			table.Markers.Has(view, row)
 		}

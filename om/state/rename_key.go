@@ -35,6 +35,7 @@ func (c *call) renameKey(b *ompb.BucketInfo, r *ompb.RenameKey) (*ompb.Response,
 	return response, err
 }
 
+// rename adds the content of the current version of r.Key as a new version of r.To, and deletes r.Key, in one change.
 func (c *call) rename(b *ompb.BucketInfo, r *ompb.RenameKey) (*ompb.Response, error) {
 	if err := checkKey(r.To); err != nil {
 		return nil, err
@@ -58,9 +59,10 @@ func (c *call) rename(b *ompb.BucketInfo, r *ompb.RenameKey) (*ompb.Response, er
 	}
 	renamed := asNewVersion(proto.CloneOf(k))
 	renamed.Key = r.To
-	renamed.Origin = 0    // change assigns a new one
+	// Origin identifies the content for undos. With 0, the renamed version gets a new one when it is stored.
+	renamed.Origin = 0
 	renamed.SetLocks(nil) // the locks stay with the old version
-	renamed.Retention = b.ObjectLock.RetentionFrom(c.latest())
+	renamed.Retention = b.ObjectLock.RetentionFrom(c.latestNow())
 	deletion := edit{old: k, event: notification.RemovedDelete}
 	if b.Versioning != "" {
 		deletion = c.addNewest(b, c.newMarker(r.Key), notification.RemovedMarker)

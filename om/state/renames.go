@@ -29,8 +29,8 @@ func CurrentCopy(tx *table.Txn, bucket uint64, past *ompb.KeyInfo) string {
 	return ""
 }
 
-// BeforeRenames returns the head of the deleted version from which a past version was copied, or else that past
-// version itself.
+// BeforeRenames returns the head of the version that was renamed to past, or past itself if there is none. S3 clients
+// rename with a copy and a deletion. So the original shares the blocks, has another key, is older, and was deleted.
 func BeforeRenames(tx *table.Txn, bucket uint64, past *ompb.KeyInfo) *ompb.KeyInfo {
 	for _, name := range sharers(tx, bucket, past, pastReferenceKind) {
 		earlier := pastVersion{bucket: bucket, removed: lastPosition(name)}

@@ -20,6 +20,8 @@ const (
 	denseRun   = 256  // up to this many results are removed without checking that they exist
 )
 
+// session returns the state of a client, or the zero value for an unknown one. The row has two numbers of 8 bytes: the
+// lowest sequence number that is not acknowledged, and the time of the last request.
 func (c *call) session(client string) (s session) {
 	v, ok := table.Sessions.Get(c.tx, []byte(client))
 	if !ok {
@@ -37,7 +39,8 @@ func (c *call) putSession(client string, s session) {
 	table.Sessions.Put(c.tx, []byte(client), binary.BigEndian.AppendUint64(v, uint64(s.lastNs)))
 }
 
-// firstResponse returns the first response if this request was executed before.
+// firstResponse returns a response and true if the request must not be executed. That is the stored response if the
+// request is a repetition, or an error if its client id or its sequence number is invalid.
 func (c *call) firstResponse() (*ompb.Response, bool) {
 	client := c.req.ClientId
 	seq := c.req.Sequence
@@ -66,12 +69,14 @@ func (c *call) keepResponse(resp *ompb.Response) {
 	table.Results.Put(c.tx, table.ResultKey(client, seq), resp)
 	s := c.session(client)
 	s.lastNs = max(s.lastNs, c.now())
+	// s.low is the lowest sequence number whose response may still be stored. The min protects the new response.
 	s.low = c.forgetResults(client, s.low, min(c.req.AckedBelow, seq))
 	c.putSession(client, s)
 }
 
-// forgetResults removes the results in [from, below) and returns where it stopped. Sequences are usually
-// dense, so deleting without a check is cheaper. Only large ranges need an iterator.
+// forgetResults removes a client's stored responses with sequence numbers in [from, below), and returns the first
+// number that it has not removed. Usually each number has a row, so a short range is deleted without reading it. A long
+// range is scanned, one batch at a time.
 func (c *call) forgetResults(client string, from, below uint64) uint64 {
 	if below <= from {
 		return from

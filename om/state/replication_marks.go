@@ -14,8 +14,9 @@ import (
 // Invariant: if a target may lack a change that one of its rules selects, a row in table.Unsent tells the sender to
 // examine that version. To mark a version is to write such a row, which happens in the raft entry of the change.
 
-// markEdit marks the versions of an applied edit for replication. wasNewest says whether the old version was the
-// newest of its key. A copy from another store is not marked, but is counted in the target's LeftOut.
+// markEdit queues the versions of an applied edit for each target of replication. wasNewest says whether the old
+// version was the newest of its key. A copy from another store is only counted, so that two stores cannot send a change
+// back and forth.
 func (c *call) markEdit(b *ompb.BucketInfo, why cause, e *edit, wasNewest bool) {
 	for _, t := range c.replicatedTo(b) {
 		if why == byCopy {
@@ -38,13 +39,15 @@ func (c *call) markEdit(b *ompb.BucketInfo, why cause, e *edit, wasNewest bool) 
 	}
 }
 
-// countLeftOut counts a version that an edit copies from another store, if a rule of the target selects the version.
+// countLeftOut counts a copy from another store that the target does not get, although one of its rules selects the
+// version. Such copies are not sent on, so that two stores cannot send a change back and forth.
 func (c *call) countLeftOut(b *ompb.BucketInfo, t *ompb.ReplicationTarget, e *edit) {
 	v := e.new
 	if v == nil || e.inPlace() {
 		return
 	}
-	if replicationrule.Match(t, v.Key, v.Meta.GetTags(), v.DeleteMarker) != nil {
+	anyTags := v.DeleteMarker // a marker has no tags, so filters by tags do not apply
+	if replicationrule.Match(t, v.Key, v.Meta.GetTags(), anyTags) != nil {
 		t.LeftOut++
 		c.putTargets(b.Id, c.targets(b.Id)) // t points into that row
 	}
@@ -58,7 +61,8 @@ func ruleForKey(t *ompb.ReplicationTarget, key string) *ompb.ReplicationRule {
 
 // markWritten queues a stored version or delete marker for a target, if a rule selects it.
 func (c *call) markWritten(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo) {
-	rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), v.DeleteMarker)
+	anyTags := v.DeleteMarker // a marker has no tags, so filters by tags do not apply
+	rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), anyTags)
 	if rule == nil {
 		return
 	}
@@ -70,16 +74,19 @@ func (c *call) markWritten(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *omp
 	case c.newest(b, v.Key).SameVersion(v):
 		c.mark(t, v, &ompb.Unsent{Written: true, Removed: v.DeleteMarker && !t.Address.Versions})
 	case t.Address.Versions:
+		// The target sorts versions by date, so v is sent with a date before that of the newest version.
 		c.mark(t, v, &ompb.Unsent{Written: true, DateNs: c.dateOfOlder(b, v)})
 	}
 }
 
-// markChanged marks a version whose tags or lock have changed.
+// markChanged queues a version for a target after its tags or its lock have changed.
 func (c *call) markChanged(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo) {
-	rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), false)
+	const anyTags = false
+	rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), anyTags)
 	if rule == nil {
 		return
 	}
+	// Changes to a version that came from another store are sent only if the rule asks for that.
 	ruleApplies := !v.Imported || rule.ReplicaChanges
 	targetHasVersion := t.Address.Versions || isCurrent(v)
 	if ruleApplies && targetHasVersion {
@@ -94,7 +101,8 @@ func (c *call) markRemoved(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *omp
 	}
 }
 
-// removalMark returns the row for markRemoved, or nil if the target does not get the removal.
+// removalMark returns the row that queues the removal of v for a target, or nil if the target does not get the removal.
+// A rule has two switches: Deletes sends the deletions of versions, and DeleteMarkers those of keys.
 func removalMark(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo, wasNewest bool) *ompb.Unsent {
 	rule := ruleForKey(t, v.Key)
 	if rule == nil {
@@ -107,6 +115,7 @@ func removalMark(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo,
 	}
 	targetHasOnlyNewest := b.Versioning != "" && !t.Address.Versions
 	affectsTarget := targetHasOnlyNewest && wasNewest
+	// The removal of a delete marker only brings an object back, and so needs neither switch.
 	mayBeSent := rule.Deletes || v.DeleteMarker
 	if affectsTarget && mayBeSent {
 		// An older version may have become current. It replaces the deleted one at the target.
@@ -169,13 +178,14 @@ func sentAs(t *ompb.ReplicationTarget, v *ompb.KeyInfo) string {
 	return ""
 }
 
-// markExisting advances the target's scan of existing versions by one page, and marks those that its rules select.
+// markExisting queues one page of a bucket's existing versions for a target, as far as its rules select them. t.Scan is
+// the last version that was examined. The versions of a key come newest first.
 func (c *call) markExisting(t *ompb.ReplicationTarget) {
 	w := c.walkVersions(&ompb.BucketInfo{Id: t.BucketId}, "")
-	at := t.Scan
+	cursor := t.Scan
 	defer w.close()
 	w.metadata = true
-	w.seekOlder(at.Key, order{at.OrderNs, at.Serial})
+	w.seekOlder(cursor.Key, order{cursor.OrderNs, cursor.Serial})
 	for range scanPage {
 		if w.key() == "" {
 			c.endScan(t)
@@ -183,25 +193,29 @@ func (c *call) markExisting(t *ompb.ReplicationTarget) {
 		}
 		v := w.take()
 		row := &ompb.Unsent{Scanned: true, Resync: t.Resyncing}
-		newest := v.Key != at.Key
-		if !newest { // the target sorts by date, so v must be dated before the version that was scanned last
-			row.DateNs = dateBefore(v, at.DateNs)
+		isNewest := v.Key != cursor.Key
+		if !isNewest { // the target sorts by date, so v must be dated before the version that was scanned last
+			row.DateNs = dateBefore(v, cursor.DateNs)
 		}
-		at.Key = v.Key
-		at.OrderNs = v.OrderNs
-		at.Serial = v.Serial
-		at.DateNs = cmp.Or(row.DateNs, v.ModifiedNs)
-		rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), v.DeleteMarker)
-		existing := rule.GetScanning() && v.Generation <= rule.Since // later changes have marked themselves
+		cursor.Key = v.Key
+		cursor.OrderNs = v.OrderNs
+		cursor.Serial = v.Serial
+		cursor.DateNs = cmp.Or(row.DateNs, v.ModifiedNs)
+		anyTags := v.DeleteMarker // a marker has no tags, so filters by tags do not apply
+		rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), anyTags)
+		// A version that was written after the rule began was queued when it was written.
+		existing := rule.GetScanning() && v.Generation <= rule.Since
 		if !existing {
 			continue
 		}
 		isReplica := v.Imported && v.Replicated
-		if isReplica && !t.Resyncing { // it may be stale, if it came from this target
+		// A version that replication has brought here may be a stale copy from this very target. Only a resync sends
+		// it.
+		if isReplica && !t.Resyncing {
 			t.LeftOut++
 			continue
 		}
-		wanted := t.Address.Versions || newest
+		wanted := t.Address.Versions || isNewest
 		// A scan deletes nothing: where this bucket has a delete marker, an unversioned target may have its own object.
 		if v.DeleteMarker {
 			wanted = t.Address.Versions && rule.DeleteMarkers
@@ -225,28 +239,31 @@ func (c *call) endScan(t *ompb.ReplicationTarget) {
 	}
 }
 
-// replicationStatus returns the value of x-amz-replication-status for a version.
+// replicationStatus returns the value of x-amz-replication-status for a version. It combines all targets that get the
+// version, and the worst status wins. The result is "" if no target gets the version, or if the status is unknown.
 func (c *call) replicationStatus(b *ompb.BucketInfo, v *ompb.KeyInfo) string {
-	var pending, unknown, completed bool
+	const anyTags = false
+	var pending, unknown, hasTarget bool
 	for _, t := range c.replicatedTo(b) {
-		rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), false)
+		rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), anyTags)
 		targetGetsVersion := t.Address.Versions || v.Latest
 		if rule == nil || !targetGetsVersion {
 			continue
 		}
-		rows, failed := c.unsentCount(t, v.Key, sentAs(t, v))
+		unsent, failed := c.unsentCount(t, v.Key, sentAs(t, v))
 		if failed > 0 {
 			return "FAILED"
 		}
-		pending = pending || rows > 0
-		completed = true
-		// A version from before the rule, or from before a restore or an undo, may be missing although nothing waits.
+		pending = pending || unsent > 0
+		hasTarget = true
+		// Nothing was queued for a version that is older than the rule (rule.Since). A target may also lack what is
+		// older than a restore or an undo (t.Unchecked). For such a version, an empty queue proves nothing.
 		unknown = unknown || v.Generation <= max(rule.Since, t.Unchecked)
 	}
 	switch {
 	case pending:
 		return "PENDING"
-	case completed && !unknown:
+	case hasTarget && !unknown:
 		return "COMPLETED"
 	}
 	return ""
@@ -263,6 +280,7 @@ func (c *call) awaitsReplication(b *ompb.BucketInfo, d *ompb.KeyToDelete) bool {
 			continue
 		}
 		unsent, _ := c.unsentCount(t, v.Key, sentAs(t, v))
+		// A scan queues the existing versions in the order of their keys, and has not passed this key yet.
 		awaitsScan := t.Scan != nil && v.Key >= t.Scan.Key
 		if unsent > 0 || awaitsScan {
 			return true

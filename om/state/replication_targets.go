@@ -64,7 +64,7 @@ func (c *call) changeTargets(b *ompb.BucketInfo, r *ompb.ChangeTargets) (*ompb.R
 	defer recordChanges()
 	all := proto.CloneOf(c.targets(b.Id)) // an error must change nothing
 	t := targetWithID(all, r.Target)
-	err := checkCopied(b)
+	err := checkForkComplete(b)
 	if err != nil {
 		return nil, err
 	}
@@ -85,6 +85,7 @@ func (c *call) changeTargets(b *ompb.BucketInfo, r *ompb.ChangeTargets) (*ompb.R
 		err = ozerr.New(ozerr.InvalidRequest, "a rule of bucket %s uses the target: remove the rule first", b.Name)
 	case r.GetResync() && t.Enabled():
 		t.Resyncing = true
+		// The resync examines every version, so the warning that the target may lack old objects ends.
 		t.Unchecked = 0
 		c.scanFor(t, t.Rules...)
 	default:
@@ -94,6 +95,7 @@ func (c *call) changeTargets(b *ompb.BucketInfo, r *ompb.ChangeTargets) (*ompb.R
 		return nil, err
 	}
 	c.putTargets(b.Id, all)
+	// A change of the rules names no single target for the response.
 	if t == nil {
 		return nil, nil
 	}
@@ -121,7 +123,9 @@ func (c *call) addTarget(b *ompb.BucketInfo, all *ompb.ReplicationTargets,
 
 // setAddress changes the address of a target. If the URL or the bucket changes, the target's rules start over.
 func (c *call) setAddress(t *ompb.ReplicationTarget, a *ompb.TargetAddress) error {
-	if len(t.Rules) > 0 || t.Waiting > 0 { // its rows depend on the kind of target
+	// Versions says whether the target gets all versions or only current ones. Rules and queued rows depend on that, so
+	// it cannot change while there are any.
+	if len(t.Rules) > 0 || t.Waiting > 0 {
 		if t.Address.Versions && !a.Versions {
 			return ozerr.New(ozerr.InvalidRequest, "the target must remain a Mini Ozone or MinIO with versioning")
 		}
@@ -196,7 +200,8 @@ func (c *call) beginRule(t *ompb.ReplicationTarget, r *ompb.ReplicationRule) {
 	}
 }
 
-// scanFor begins to mark the existing versions that these rules select.
+// scanFor starts the background scan that queues the existing versions for a target, if these rules select them. The
+// target's counters of progress start over.
 func (c *call) scanFor(t *ompb.ReplicationTarget, rules ...*ompb.ReplicationRule) {
 	for _, r := range rules {
 		r.Since = c.index
@@ -235,6 +240,7 @@ func (c *call) removeTargets(b *ompb.BucketInfo) {
 		t.Address.SealedSecret = nil
 	}
 	c.putTargets(b.Id, all)
+	// A document without content removes the stored one.
 	c.putDocument(b, &ompb.BucketDocument{Kind: replicationDocument})
 }
 
@@ -253,6 +259,7 @@ func (c *call) listTargets(r *ompb.ListTargets) (*ompb.Response, error) {
 		for _, t := range all.Targets {
 			listed := !t.Removed
 			if r.Ref == nil {
+				// This includes a removed target, as long as it has rows that must be dropped.
 				listed = t.Enabled() || t.Waiting > 0
 			}
 			if listed {

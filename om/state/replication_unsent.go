@@ -44,6 +44,7 @@ func (c *call) unsentCount(t *ompb.ReplicationTarget, key, id string) (rows, fai
 // countUnsent adds n, which is 1 or -1, to the row counts of the row's version and of the target.
 func (c *call) countUnsent(t *ompb.ReplicationTarget, row *ompb.Unsent, n int) {
 	rows, failed := c.unsentCount(t, row.Key, row.VersionId)
+	// As an unsigned number, -1 wraps around, so adding it subtracts 1.
 	rows += uint32(n)
 	t.Waiting += uint64(n)
 	if row.Error != "" {
@@ -64,7 +65,8 @@ func (c *call) putUnsent(t *ompb.ReplicationTarget, row *ompb.Unsent) {
 	c.countUnsent(t, row, 1)
 }
 
-// takeUnsent removes the row at a position and returns it, or nil.
+// takeUnsent removes the row at a position and returns it, or nil. Waiting and failed rows have different prefixes, so
+// both are tried.
 func (c *call) takeUnsent(t *ompb.ReplicationTarget, position []byte) *ompb.Unsent {
 	for _, failed := range []bool{false, true} {
 		name := append(unsentRows(t, failed), position...)
@@ -104,6 +106,7 @@ func (c *call) finishUnsent(r *ompb.FinishUnsent) (*ompb.Response, error) {
 			t.SentBytes += result.Bytes
 		}
 	}
+	// Waiting includes the failed rows, so the difference is the backlog that the sender has not tried yet.
 	if t.Scan != nil && t.Waiting-t.Failed < scanBehind {
 		c.markExisting(t)
 	}
@@ -116,7 +119,7 @@ func (c *call) listUnsent(r *ompb.ListUnsent) (*ompb.Response, error) {
 	list := &ompb.UnsentList{}
 	list.Target = proto.CloneOf(t)
 	if t != nil {
-		list.Rows = c.firstUnsent(t, r.Failed, r.After[:min(len(r.After), positionSize)], page(r.Limit))
+		list.Rows = c.firstUnsent(t, r.Failed, r.After[:min(len(r.After), positionSize)], pageSize(r.Limit))
 	}
 	return &ompb.Response{Result: &ompb.Response_Unsent{Unsent: list}}, nil
 }
@@ -135,10 +138,11 @@ func (c *call) firstUnsent(t *ompb.ReplicationTarget, failed bool, after []byte,
 	return rows
 }
 
-// withBacklog adds the age of the oldest row, the first failure and LostDeletions to t.
+// withBacklog fills in the fields of t that only responses have: the time of the oldest unsent change, the first
+// failure, and whether the target may have missed deletions for good.
 func (c *call) withBacklog(t *ompb.ReplicationTarget) *ompb.ReplicationTarget {
-	// The id of a target is the raft index at which it was added. So this asks whether the history has evicted an
-	// unsent removal that was made since then.
+	// Both sides are raft indexes: t.Id is where the target was added, and ThinnedUnsent is the last deletion that was
+	// evicted from the history without having been sent. No undo can send that deletion any more.
 	t.LostDeletions = t.Id < table.Histories.Get(c.tx, table.U64(t.BucketId)).GetThinnedUnsent()
 	firstWaiting := c.firstUnsent(t, false, nil, 1)
 	firstFailed := c.firstUnsent(t, true, nil, 1)

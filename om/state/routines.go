@@ -21,16 +21,19 @@ func (c *call) noteRoutine(r *ompb.NoteRoutine) (*ompb.Response, error) {
 		return nil, nil
 	}
 	h.Routines = slices.DeleteFunc(h.Routines, func(old *ompb.Routine) bool {
+		// An old record adds nothing if the new one is at least as large, and takes effect no later.
 		isCovered := old.Objects <= r.Routine.Objects && old.FromNs >= r.Routine.FromNs
 		return old.User == r.Routine.User && isCovered
 	})
+	// If the list is full, the oldest records go.
 	excess := max(len(h.Routines)+1-maxRoutines, 0)
 	h.Routines = append(h.Routines[excess:], r.Routine)
 	c.putHistory(r.BucketId, h)
 	return nil, nil
 }
 
-// retractRoutines marks the changes that have removed the keys as undone, so that a second attack raises the alarm.
+// retractRoutines marks the routines as undone during which one of the restored keys was removed. A routine is an
+// earlier large change that keeps similar ones from raising the alarm, and an undo shows that it was not harmless.
 func (c *call) retractRoutines(b *ompb.BucketInfo, keys []*ompb.KeyToRestore) {
 	h := c.history(b)
 	for _, routine := range h.Routines {

@@ -15,7 +15,7 @@ func Setting(tx *table.Txn, b *ompb.BucketInfo, name string) *ompb.Setting {
 	c := &call{tx: tx}
 	switch name {
 	case bucketsetting.Quota:
-		return c.usage(bucketUsage(b)).QuotaSetting()
+		return c.usage(bucketUsageRow(b)).QuotaSetting()
 	case bucketsetting.Targets:
 		return c.targets(b.Id).TargetsSetting()
 	case bucketsetting.Rules:
@@ -45,7 +45,7 @@ func (c *call) watchSettings(b *ompb.BucketInfo, names ...string) (record func()
 func (c *call) newAuthor() *ompb.Author {
 	at := table.PositionKey(c.index, c.tx.Ordinal(c.index))
 	return &ompb.Author{User: c.actor(), AccessKey: c.req.AccessKey, Position: at,
-		TimeNs: c.earliest(), DateNs: c.latest()}
+		TimeNs: c.earliestNow(), DateNs: c.latestNow()}
 }
 
 // defaultSince returns the default retention of b, or nil if the default was different at the given raft index.
@@ -70,7 +70,7 @@ func property(b *ompb.BucketInfo, name string, d *ompb.BucketDocument) *ompb.Set
 	set := &ompb.SetBucket{}
 	switch name {
 	case bucketsetting.Versioning:
-		// om refuses "", because versioning cannot be turned off
+		// If versioning was never enabled, the value is "". om refuses that request, so an undo suspends versioning.
 		set.Change = &ompb.SetBucket_Versioning{Versioning: b.Versioning}
 	case bucketsetting.ObjectLock:
 		set.Change = &ompb.SetBucket_ObjectLock{ObjectLock: b.ObjectLock}

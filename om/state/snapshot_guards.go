@@ -23,8 +23,9 @@ func (c *call) checkFolderEmpty(b *ompb.BucketInfo, name string) error {
 	return err
 }
 
-// checkOutsideSnapshots returns an error if a key is in the folder of a snapshot. Clients check this when a
-// write begins, but the snapshot may be taken while the write is in progress.
+// checkOutsideSnapshots refuses a new key that would hide snapshots, which clients see as virtual folders,
+// ".snapshot/NAME/". Clients check this when a write begins, but the snapshot may be taken while the write is in
+// progress.
 func (c *call) checkOutsideSnapshots(b *ompb.BucketInfo, why cause, key string) error {
 	rest, below := strings.CutPrefix(key, snapshotRoot)
 	if !below {
@@ -32,7 +33,8 @@ func (c *call) checkOutsideSnapshots(b *ompb.BucketInfo, why cause, key string) 
 	}
 	name, _, inside := strings.Cut(rest, "/")
 	inSnapshot := inside && table.Snapshots.Has(c.tx, table.ObjectKey(b.Id, name))
-	// A folder with stored objects hides the snapshot already, and so is an ordinary folder.
+	// Only the first object is refused. A folder that has stored objects hides the snapshot already, and is an ordinary
+	// folder.
 	if inSnapshot && c.checkFolderEmpty(b, name) == nil {
 		return ozerr.New(ozerr.InvalidRequest, "%s%s/ shows an earlier state of the bucket, which cannot be changed",
 			snapshotRoot, name)
@@ -40,7 +42,7 @@ func (c *call) checkOutsideSnapshots(b *ompb.BucketInfo, why cause, key string) 
 	if why.undo { // the bucket has had this object before
 		return nil
 	}
-	// The first object in the folder would hide the list of snapshots.
+	// Likewise, the first object anywhere in ".snapshot/" would hide the list of snapshots.
 	h := c.history(b)
 	usesSnapshots := h.Snapshots > 0 || h.Schedule != nil
 	if usesSnapshots && c.checkFolderEmpty(b, "") == nil {
@@ -50,7 +52,7 @@ func (c *call) checkOutsideSnapshots(b *ompb.BucketInfo, why cause, key string) 
 	return nil
 }
 
-func (c *call) isLocked(s *ompb.SnapshotInfo) bool { return s.GetLockedUntilNs() > c.earliest() }
+func (c *call) isLocked(s *ompb.SnapshotInfo) bool { return s.GetLockedUntilNs() > c.earliestNow() }
 
 func lockedError(s *ompb.SnapshotInfo) error {
 	return ozerr.New(ozerr.InvalidRequest, "snapshot %s is locked until %s", s.Name, formatNS(s.LockedUntilNs))
@@ -65,12 +67,13 @@ func (c *call) unlockedSnapshot(b *ompb.BucketInfo, name string) (*ompb.Snapshot
 	return s, err
 }
 
+// lockSnapshot protects a snapshot from deletion until r.UntilNs. A lock can be extended, but not shortened.
 func (c *call) lockSnapshot(b *ompb.BucketInfo, r *ompb.LockSnapshot) (*ompb.Response, error) {
 	s, err := c.snapshot(b, r.Name)
 	switch {
 	case err != nil:
 		return nil, err
-	case r.UntilNs <= c.earliest():
+	case r.UntilNs <= c.earliestNow():
 		return nil, ozerr.New(ozerr.InvalidArgument, "a lock must end in the future")
 	case r.UntilNs < s.LockedUntilNs:
 		return nil, lockedError(s)
@@ -87,7 +90,8 @@ func (c *call) putSnapshot(b *ompb.BucketInfo, s *ompb.SnapshotInfo, expires int
 	return snapshotResponse(s), nil
 }
 
-// setExpiry sets the expiry time of s, and updates the bucket's count of expiring snapshots.
+// setExpiry sets the expiry time of s, and updates the bucket's count of expiring snapshots. A deleted snapshot stays
+// until its expiry, so the time 0, which means "never", also cancels a deletion.
 func (c *call) setExpiry(b *ompb.BucketInfo, s *ompb.SnapshotInfo, ns int64) {
 	h := c.history(b)
 	if s.ExpiresNs != 0 {
@@ -118,5 +122,6 @@ func (c *call) keepsFewer(b *ompb.BucketInfo, kind string, n, old uint32) bool {
 	case old == 0: // the schedule resumes, and will delete snapshots that would otherwise stay
 		return taken > 0
 	}
+	// More snapshots may exist than the old schedule keeps, and the new one must keep those too.
 	return n < max(old, taken)
 }

@@ -43,7 +43,7 @@ func (c *call) emit(b *ompb.BucketInfo, event string, k *ompb.KeyInfo) {
 	}
 }
 
-// event returns the event without a target.
+// event describes an event of the version k. The fields that depend on the notification target stay empty.
 func (c *call) event(b *ompb.BucketInfo, event string, k *ompb.KeyInfo) *ompb.EventInfo {
 	e := &ompb.EventInfo{
 		Index:         c.index,

@@ -9,6 +9,8 @@ import (
 // tokenKeysRow is the name of the row with the token keys.
 const tokenKeysRow = "token-keys"
 
+// setTokenKeys replaces the list of keys that sign block tokens. The new list must end with a newer key than the stored
+// list.
 func (c *call) setTokenKeys(r *ompb.SetTokenKeys) (*ompb.Response, error) {
 	if len(r.Keys) > 64 {
 		return nil, ozerr.New(ozerr.InvalidArgument, "too many token keys: %d", len(r.Keys))

@@ -16,11 +16,12 @@ func (c *call) keepDeleted(b *ompb.BucketInfo) {
 	h.Deleted = proto.CloneOf(b)
 	h.DeletedNs = c.now()
 	h.DeletedBy = c.actor()
-	c.putOrForget(b.Id, h)
+	c.putOrDeleteHistory(b.Id, h)
 }
 
-// putOrForget stores a bucket's history. If the bucket is deleted and has no past versions, it removes its last rows.
-func (c *call) putOrForget(bucket uint64, h *ompb.BucketHistory) {
+// putOrDeleteHistory stores a bucket's history. A deleted bucket is kept only for the sake of its past versions, so
+// once it has none, its history, documents and usage are deleted instead.
+func (c *call) putOrDeleteHistory(bucket uint64, h *ompb.BucketHistory) {
 	if h.Deleted == nil || h.Objects > 0 {
 		c.putHistory(bucket, h)
 		return
@@ -28,7 +29,7 @@ func (c *call) putOrForget(bucket uint64, h *ompb.BucketHistory) {
 	for kind := range h.Deleted.Documents {
 		table.Documents.Delete(c.tx, table.DocumentKey(bucket, kind))
 	}
-	table.Usage.Delete(c.tx, bucketUsage(h.Deleted))
+	table.Usage.Delete(c.tx, bucketUsageRow(h.Deleted))
 	table.Histories.Delete(c.tx, table.U64(bucket))
 }
 
@@ -62,24 +63,26 @@ func (c *call) predecessor(b *ompb.BucketInfo, id uint64) (*ompb.BucketInfo, err
 	if err == nil && deleted.Owner != b.Owner {
 		return nil, ozerr.New(ozerr.WrongBucketOwner, "the deleted bucket %s had another owner", deleted.Name)
 	}
+	// The restored objects would be lost again when the fork expires.
 	if h := c.history(b); err == nil && isExpiringFork(h) {
 		return nil, ozerr.New(ozerr.InvalidBucketState, "bucket %s is a fork that expires with all its objects: "+
 			"delete it first, or take a snapshot of it", b.Name)
 	}
-	return deleted, cmp.Or(err, checkCopied(b))
+	return deleted, cmp.Or(err, checkForkComplete(b))
 }
 
 // maxDeletedPage is the maximum and default page size of ListDeletedBuckets, whose buckets have ACLs.
 const maxDeletedPage = 100
 
+// listDeletedBuckets returns a page of the deleted buckets that still have a history, in the order of their ids.
 func (c *call) listDeletedBuckets(r *ompb.ListDeletedBuckets) (*ompb.Response, error) {
 	list := &ompb.BucketList{}
-	limit := min(page(r.Limit), maxDeletedPage)
+	limit := min(pageSize(r.Limit), maxDeletedPage)
 	// A new user with the name of a deleted one must not get that user's data.
-	since := table.Users.Get(c.tx, []byte(r.Owner)).GetCreatedNs()
+	ownerCreatedNs := table.Users.Get(c.tx, []byte(r.Owner)).GetCreatedNs()
 	for _, h := range table.Histories.Scan(c.tx, nil, append(table.U64(r.AfterId), 0)) {
 		b := h.Deleted
-		if b == nil || h.DeletedNs < since {
+		if b == nil || h.DeletedNs < ownerCreatedNs {
 			continue
 		}
 		if !selectsDeleted(r, b) {
@@ -135,8 +138,10 @@ func (c *call) undeleteBucket(r *ompb.UndeleteBucket) (*ompb.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Like a new bucket, the bucket becomes visible in S3 if its name is free there.
 	b.S3 = b.S3 || c.s3NameAvailable(b.Name)
 	c.addBucket(v, b)
+	// The response describes the deletion, which the undo needs. So it is filled in before those fields are cleared.
 	b.History = c.historyInfo(b)
 	h := c.history(b)
 	h.Bucket = b.Name

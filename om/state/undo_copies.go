@@ -20,7 +20,8 @@ func (c *call) hasLostID(b *ompb.BucketInfo, past *ompb.KeyInfo) bool {
 	return past.VersionId != "" && c.findByOrder(b, past.Key, orderOf(past)).GetFormerId() == past.VersionId
 }
 
-// returnID gives a version the id that it has lost.
+// returnID gives a version its original id back. An earlier undo has restored it under a new id, because the original
+// one was taken. past is the version as the history has it, with the original id.
 func (c *call) returnID(b *ompb.BucketInfo, past *ompb.KeyInfo) error {
 	if c.find(b, past.Key, past.VersionId) != nil {
 		return ozerr.New(ozerr.InvalidBucketState, "another version still has the id %s", past.VersionId)

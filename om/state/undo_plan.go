@@ -39,7 +39,9 @@ func (c *call) planUndo(b *ompb.BucketInfo, r *ompb.PlanUndo) (*ompb.Response, e
 	}
 	u.plan.AtIndex = u.At
 	u.plan.UntilIndex = u.Until
+	// The user is warned of a purge, which resolve has noted in the plan, and of lost versions of the state u.At.
 	u.plan.Incomplete = u.plan.Incomplete || u.Incomplete
+	// The milder warning says that the state itself is complete, but objects that were written later are lost.
 	if u.lacksNewObjects() && !u.Incomplete {
 		u.warnings.Add(undowarning.Warning{Kind: undowarning.LostNewObjects})
 	}
@@ -64,7 +66,8 @@ func purposeOf(r *ompb.PlanUndo) undoplan.Purpose {
 	return undoplan.BringBack
 }
 
-// resolve finds the bucket and the raft indexes that the request names.
+// resolve sets u.source, the bucket that has the past versions, and translates the period of the request to the raft
+// indexes u.At and u.Until.
 func (u *undoPage) resolve() (err error) {
 	c := u.c
 	r := u.r
@@ -81,6 +84,7 @@ func (u *undoPage) resolve() (err error) {
 			return err
 		}
 	}
+	// The refill of a deleted bucket always takes what is left. Other undos accept an incomplete state only on request.
 	refills := u.Purpose == undoplan.Refill || u.Purpose == undoplan.RefillLast
 	if r.AcceptIncomplete || refills {
 		u.At, u.Incomplete, err = c.resolveWhatIsLeft(u.source, r.At)
@@ -93,6 +97,7 @@ func (u *undoPage) resolve() (err error) {
 	} else {
 		u.At, err = c.resolve(u.source, r.At)
 	}
+	// An error from resolving r.At is still in err, and is returned at the end.
 	if u.Until < u.At {
 		return ozerr.New(ozerr.InvalidArgument, "the period of the undo ends before it begins")
 	}
@@ -107,17 +112,21 @@ func (u *undoPage) assessHistory() {
 	u.PastVersioned = u.source.Versioning != ""
 	u.Thinned = h.ThinnedIndex
 	u.DeletedBy = cmp.Or(h.DeletedBy, r.DeletedBy)
+	// h has the raft index of the last lost removal for each kind of loss. The loss matters if the undo goes back to
+	// before that index. "Thinned" means evicted for lack of space.
 	purged := !u.ToSnapshot && u.At < h.PurgedIndex
 	// Undoing one user's changes also restores versions that other users wrote after u.At.
 	evicted := r.By != "" && u.At < h.ThinnedOthers
 	misleading := r.Exact && purged // an exact undo would take a purged key for a new one
+	// u.Incomplete makes the planner cautious about deleting keys, whereas u.plan.Incomplete only warns the user.
 	if evicted || misleading {
 		u.Incomplete = true
 	}
-	// After a purge, any undo may bring back only a part of a table.
+	// After a purge, any undo may bring back only some of the objects that belong together.
 	u.plan.Incomplete = purged
 	u.plan.LostVersions = h.ThinnedFrom <= u.At && u.At < h.ThinnedErased // snapshots keep no noncurrent versions
 	u.plan.LostDeletions = r.Exact && u.At < h.ThinnedUnsent
+	// If the state at u.At has expired, the oldest complete state decides which versions count as having existed.
 	u.Existed = u.At
 	if hasExpired(h, u.At) {
 		u.Existed = max(u.At, h.OldestIndex)
@@ -133,22 +142,24 @@ func (u *undoPage) lacksNewObjects() bool {
 	return thinnedInPeriod && !restoresOneState
 }
 
-// addKeys fills the page, beginning with a step of the key first. It looks at the keys that have past versions, and for
-// an exact undo or a count at all others too.
+// addKeys fills the page with the steps of keys, beginning at the cursor from within the key first. It merges two
+// sorted walks: one over the past versions, and one over the stored versions.
 func (u *undoPage) addKeys(first string, from undoplan.Cursor) {
 	past := table.Past.Iter(u.c.tx, table.NamePrefix(u.source.Id, u.r.Prefix))
 	defer past.Close()
 	versions := u.c.walkVersions(u.bucket, u.r.Prefix)
 	defer versions.close()
 	// A page that ended within a key continues with all rows of that key.
-	inPast := past.Seek(table.NamePrefix(u.source.Id, first))
+	hasPastRow := past.Seek(table.NamePrefix(u.source.Id, first))
+	// Only an exact undo and a count of newer objects need the keys without a past. For all other requests, the walk
+	// over the stored versions is never started, and so yields no key.
 	if u.r.Exact || u.r.CountNewer != 0 {
 		versions.seekKey(first)
 	}
-	hasMoreKeys := func() bool { return inPast || versions.key() != "" }
+	hasMoreKeys := func() bool { return hasPastRow || versions.key() != "" }
 	for examined := 0; hasMoreKeys() && u.plan.Next == nil; examined++ {
 		key := undoplan.Key{Name: versions.key()}
-		if inPast {
+		if hasPastRow {
 			key.Name = firstKey(key.Name, table.Past.Name(past))
 		}
 		if u.r.SingleKey && key.Name != u.r.Prefix { // the wanted key sorts first, so it cannot come later
@@ -161,13 +172,15 @@ func (u *undoPage) addKeys(first string, from undoplan.Cursor) {
 			u.endBefore(key.Name, from)
 			return
 		}
+		// Collect the key's removals after the undo's point in time. This also moves past to the next key.
 		rows := table.VersionsKey(u.source.Id, key.Name)
-		for ; inPast && bytes.HasPrefix(past.Key(), rows); inPast = past.Next() {
+		for ; hasPastRow && bytes.HasPrefix(past.Key(), rows); hasPastRow = past.Next() {
 			examined++
 			if end := lastPosition(past.Key()); end.index > u.At {
 				key.Removed = append(key.Removed, undoplan.Position{Index: end.index, Ordinal: end.ordinal})
 			}
 		}
+		// A key can have millions of versions, so the planner reads them on demand.
 		key.Stored = func(yield func(*ompb.KeyInfo) bool) {
 			for versions.key() == key.Name && yield(versions.take()) {
 				examined++
@@ -183,7 +196,7 @@ func (u *undoPage) addKeys(first string, from undoplan.Cursor) {
 
 // decide returns the planner's decision about a key, and the key's current version or nil.
 func (u *undoPage) decide(key undoplan.Key, from undoplan.Cursor) (undoplan.Decision, *ompb.KeyInfo) {
-	key.Current = withoutBody(latest(table.Keys.Brief(u.c.tx, table.ObjectKey(u.bucket.Id, key.Name))))
+	key.Current = withoutBody(asLatest(table.Keys.Brief(u.c.tx, table.ObjectKey(u.bucket.Id, key.Name))))
 	key.Details = &undoKey{undoPage: u, name: key.Name}
 	return undoplan.Plan(u.Undo, key, from), key.Current
 }
@@ -208,6 +221,7 @@ func (u *undoPage) addKey(key undoplan.Key, from undoplan.Cursor) {
 		}
 	}
 	for cursor, step := range decision.Steps {
+		// A step gets a Refusal if it would remove a version that the history would not keep.
 		switch {
 		case u.limit.reached(len(u.plan.Steps)):
 			u.endBefore(key.Name, cursor)
@@ -231,7 +245,8 @@ func (u *undoPage) endBefore(key string, next undoplan.Cursor) {
 	u.plan.Next = slices.Concat(table.U64(u.Began), copied.bytes(), erased.bytes(), []byte(key))
 }
 
-// resume takes Began from a token of endBefore, and returns the first step of the page.
+// resume decodes the page token that endBefore has made. It sets u.Began, and returns the key and the step within that
+// key at which the page begins. The first page has no token.
 func (u *undoPage) resume(token []byte) (key string, from undoplan.Cursor) {
 	const keyOffset = 8 + orderSize + positionSize // after Began, Cursor.Copy and Cursor.Erased
 	if len(token) <= keyOffset {

@@ -15,7 +15,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// restoreKeys carries out the steps of an undo in order. MaxMoved applies as in deleteKeys.
+// restoreKeys carries out the steps of an undo in order, and returns an error for each; an empty one means success.
+// Once the raft entry has reached its limit of blocks (MaxMoved), all further steps get UNAVAILABLE. If the first step
+// does, the whole request fails.
 func (c *call) restoreKeys(b *ompb.BucketInfo, r *ompb.RestoreKeys) (*ompb.Response, error) {
 	if len(r.Keys) > 1000 {
 		return nil, ozerr.New(ozerr.InvalidArgument, "%d keys to restore exceed the limit of 1000", len(r.Keys))
@@ -23,7 +25,8 @@ func (c *call) restoreKeys(b *ompb.BucketInfo, r *ompb.RestoreKeys) (*ompb.Respo
 	out := &ompb.RestoreResults{BeforeIndex: c.index - 1, Actor: c.actor()}
 	var err error
 	for _, k := range r.Keys {
-		c.moved = 0                             // for reserveMoves, each key is a request of its own
+		// Each step counts as a request of its own towards the limit.
+		c.moved = 0
 		if !errors.Is(err, ozerr.Unavailable) { // once the entry is full, all further keys get that error
 			err = c.restore(b, k)
 		}
@@ -32,6 +35,7 @@ func (c *call) restoreKeys(b *ompb.BucketInfo, r *ompb.RestoreKeys) (*ompb.Respo
 		}
 		out.Errors = append(out.Errors, cmp.Or(errorResponse(err), &commonpb.Error{}))
 	}
+	// A mass change that had to be undone was no routine, so the next one must raise the alarm.
 	c.retractRoutines(b, r.Keys)
 	return &ompb.Response{Result: &ompb.Response_Restores{Restores: out}}, nil
 }
@@ -44,6 +48,8 @@ func (c *call) restore(b *ompb.BucketInfo, r *ompb.KeyToRestore) error {
 	if err := checkKey(r.Key); err != nil {
 		return err
 	}
+	// Two kinds of steps restore nothing: one removes a copy from another store, and one only tells the targets of
+	// replication about a removal that they have missed.
 	if len(r.CopyOrder) == orderSize {
 		return c.removeCopy(b, r)
 	}
@@ -60,8 +66,10 @@ func (c *call) restore(b *ompb.BucketInfo, r *ompb.KeyToRestore) error {
 	case !isPossibleStep(b, r, v):
 		return ozerr.New(ozerr.InvalidRequest, "the soft-deleted object cannot be restored in this way")
 	case r.Noncurrent && c.hasLostID(b, v):
+		// An earlier undo has put v back under a new id, so only the id has to return.
 		return c.returnID(b, v)
 	case r.Noncurrent:
+		// v only returns among the versions of its key. All later cases change the current version.
 		return c.change(b, why, c.putBackBelowLaterWrites(b, v)...)
 	case cur.GetGeneration() != r.IfGeneration:
 		return ozerr.New(ozerr.PreconditionFailed, "the key has changed since the undo was planned")
@@ -90,33 +98,37 @@ func isPossibleStep(b *ompb.BucketInfo, r *ompb.KeyToRestore, v *ompb.KeyInfo) b
 	return canReturn && !r.Delete
 }
 
-// makeCurrent returns the edits that make the content of a past version current in a bucket with versioning. Appends
-// are cut off only in a new copy, because a truncated original would keep the whole version from returning.
+// makeCurrent returns the edits that make a past version's content current, in a bucket with versioning. If possible,
+// the version itself becomes current again. Otherwise a new copy is added on top. whole is the past version with all
+// its appends. Only a copy loses appends, because a truncated original would keep the whole version from returning.
 func (c *call) makeCurrent(b *ompb.BucketInfo, whole *ompb.KeyInfo, r *ompb.KeyToRestore) (edits []edit) {
 	v := withoutAppends(proto.CloneOf(whole), cmp.Or(r.AtIndex, present))
-	// A target of replication that gets no removals still has the past versions. Only a new version above the order
-	// atTarget becomes current there.
-	var atTarget int64
+	// A target of replication that gets no removals still has the past versions. There, only a new version above the
+	// highest of them becomes current. The order stays 0 if there is no such target.
+	var orderAtTarget int64
 	if c.targetKeepsVersions(b, v.Key) {
-		atTarget = c.latestPastOrder(b, v.Key)
+		orderAtTarget = c.latestPastOrder(b, v.Key)
 	}
 	if r.DeletedId == 0 && !r.OnlyContent { // the version itself returns, with its id and its order
+		// A delete marker above v can be removed. top is the newest version without that marker.
 		var marker *ompb.KeyInfo
 		top := c.newest(b, v.Key)
 		if top.GetDeleteMarker() && orderOf(v).older(orderOf(top)) {
-			marker = latest(c.findByOrder(b, v.Key, orderOf(top)))
+			marker = asLatest(c.findByOrder(b, v.Key, orderOf(top)))
 			top = c.nextOlder(b, top)
 		}
+		// No copy is needed if the version returns uncut above top, or if top has the wanted content already.
 		returnsOnTop := orderOf(top).older(orderOf(v)) && whole.SameObject(v)
 		onTop := returnsOnTop || top.SameObject(v)
-		if onTop && atTarget == 0 {
+		if onTop && orderAtTarget == 0 {
 			return c.putBack(b, whole, marker) // at most a delete marker hides the content
 		}
 		edits = c.putBack(b, whole, nil)
 	}
 	// Give the copy the current date, because lifecycle rules count the older versions as noncurrent from that date.
-	v = c.restoredCopy(b, v, true)
-	return append(edits, edit{new: v, getsID: true, afterNs: atTarget, event: notification.CreatedCopy})
+	const renewed = true
+	v = c.restoredCopy(b, v, renewed)
+	return append(edits, edit{new: v, getsID: true, afterNs: orderAtTarget, event: notification.CreatedCopy})
 }
 
 // latestPastOrder returns the highest order_ns of the past versions of a key.
@@ -136,13 +148,15 @@ func (c *call) putBack(b *ompb.BucketInfo, v, marker *ompb.KeyInfo) []edit {
 	if c.findByOrder(b, v.Key, orderOf(v)) == nil {
 		// Another version may have taken the id in the meantime.
 		if holder := c.find(b, v.Key, versionName(v)); holder != nil && !holder.SameVersion(marker) {
+			// v gets a new id, and remembers its first one, which a later exact undo can give back.
 			v.FormerId = cmp.Or(v.FormerId, v.VersionId)
 			v.VersionId = c.freeVersionID(b, v)
 		}
 		e.new = v
 	}
 	addsObject := e.new != nil && !v.DeleteMarker
-	if addsObject && marker == nil { // if a marker is removed, promote sends the event
+	// The removal of a marker makes the version below it current, which sends this event already.
+	if addsObject && marker == nil {
 		e.event = notification.CreatedCopy
 	}
 	if e.old == nil && e.new == nil {
@@ -151,14 +165,18 @@ func (c *call) putBack(b *ompb.BucketInfo, v, marker *ompb.KeyInfo) []edit {
 	return []edit{e}
 }
 
-// putBackBelowLaterWrites is like putBack, but keeps v from hiding what a client has written since, as v would if its
-// date came from a clock that was ahead. In that case, a copy of the newest version is added above v.
+// putBackBelowLaterWrites returns the edits that put the erased version v back among the versions of its key. If the
+// date of v came from a clock that was ahead, v would land above what a client has written since, and hide it. In that
+// case, a copy of the newest version is added above v.
 func (c *call) putBackBelowLaterWrites(b *ompb.BucketInfo, v *ompb.KeyInfo) []edit {
 	edits := c.putBack(b, v, nil)
+	// newest returns only a head, so the complete version is read by its order.
 	top := c.findByOrder(b, v.Key, orderOf(c.newest(b, v.Key)))
+	// A copy from another store is no client's write, and belongs where its date puts it.
 	if top == nil || top.Imported {
 		return edits
 	}
+	// Serials come from a counter, and so show which version was really written later.
 	hidesLaterWrite := top.Serial > v.Serial && orderOf(top).older(orderOf(v))
 	if !hidesLaterWrite {
 		return edits
@@ -166,12 +184,14 @@ func (c *call) putBackBelowLaterWrites(b *ompb.BucketInfo, v *ompb.KeyInfo) []ed
 	if top.DeleteMarker {
 		return append(edits, edit{new: c.newMarker(v.Key), getsID: true, event: notification.RemovedMarker})
 	}
-	return append(edits, edit{new: c.restoredCopy(b, top, true), getsID: true, event: notification.CreatedCopy})
+	const renewed = true
+	return append(edits, edit{new: c.restoredCopy(b, top, renewed), getsID: true, event: notification.CreatedCopy})
 }
 
 // restoredCopy turns a past version into a new version, dated now if renewed is set. A copy without a retention
 // gets the bucket's default, unless the default has changed since v was written: an attacker may have changed it.
 func (c *call) restoredCopy(b *ompb.BucketInfo, v *ompb.KeyInfo, renewed bool) *ompb.KeyInfo {
+	// asNewVersion clears the marks of a copy from another store. A version that keeps its date keeps them too.
 	imported := v.Imported
 	replicated := v.Replicated
 	v = asNewVersion(v)
@@ -181,8 +201,8 @@ func (c *call) restoredCopy(b *ompb.BucketInfo, v *ompb.KeyInfo, renewed bool) *
 		v.Imported = imported
 		v.Replicated = replicated
 	}
-	if !retains(v.Retention, c.latest()) {
-		v.Retention = c.defaultSince(b, v.WrittenIndex).RetentionFrom(c.latest())
+	if !retains(v.Retention, c.latestNow()) {
+		v.Retention = c.defaultSince(b, v.WrittenIndex).RetentionFrom(c.latestNow())
 	}
 	return v
 }
@@ -190,6 +210,7 @@ func (c *call) restoredCopy(b *ompb.BucketInfo, v *ompb.KeyInfo, renewed bool) *
 // checkKept returns an error if the history would not keep v when an undo removes it at a raft index. v may be nil.
 func (c *call) checkKept(b *ompb.BucketInfo, v *ompb.KeyInfo, index uint64) error {
 	h := c.history(b)
+	// A snapshot has all of v only if it was taken after v became current, and after the last append (Generation).
 	inSnapshot := isCurrent(v) && pinned(h, max(v.CurrentSince, v.Generation), index)
 	if v == nil || v.DeleteMarker {
 		return nil
@@ -228,6 +249,7 @@ func (c *call) toRestore(b *ompb.BucketInfo, r *ompb.KeyToRestore) *ompb.KeyInfo
 		return nil
 	}
 	if r.DeletedId != 0 { // the version comes from a deleted bucket, whose locks do not apply in b
+		// Its objects may not go into every bucket: for example, the owner must be the same.
 		if _, err := c.predecessor(b, r.DeletedId); err != nil {
 			return nil
 		}

@@ -50,7 +50,7 @@ func (c *call) keyWithItsPast(b *ompb.BucketInfo, name string) undoplan.Key {
 }
 
 // findChangeBy searches a page of a bucket's removals and versions for a change by a user. A page stays within one
-// table. from is the number of that table, and the row with which the page begins.
+// table. from is the page token: one byte with the number of the table, and then the first row key.
 func (c *call) findChangeBy(bucket uint64, user string, from []byte) *ompb.UndoScope {
 	prefix := table.U64(bucket)
 	// Number 0 is table.Removals, and these tables have the numbers 1 to 3.
@@ -77,6 +77,7 @@ func (c *call) findChangeBy(bucket uint64, user string, from []byte) *ompb.UndoS
 			return &ompb.UndoScope{Exists: true}
 		}
 	}
+	// This table has no such change, so the next page begins with the next table.
 	if int(from[0]) < len(tables) {
 		return &ompb.UndoScope{Next: append([]byte{from[0] + 1}, prefix...)}
 	}

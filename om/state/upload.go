@@ -81,10 +81,11 @@ func (c *call) createUpload(b *ompb.BucketInfo, r *ompb.CreateUpload) (*ompb.Res
 	if c.countsMetadata() {
 		u.info.MetadataBytes = uint64(descriptionBytes(u.key, u.info))
 	}
-	if err := c.checkQuota(b, u.sizeWith()); err != nil {
+	// An upload without parts adds only its own metadata to the usage.
+	if err := c.checkQuota(b, u.usageWith()); err != nil {
 		return nil, err
 	}
-	c.count(b, u.sizeWith())
+	c.countUsage(b, u.usageWith())
 	table.Uploads.Put(c.tx, u.row(), u.info)
 	return uploadResponse(u.full()), nil
 }
@@ -110,7 +111,8 @@ func (c *call) commitPart(u *upload, r *ompb.CommitPart) (*ompb.Response, error)
 	if err := c.checkBlocks(r.Blocks, storedSize(u.info.Encryption, r.Size), mayShareBlocks); err != nil {
 		return nil, err
 	}
-	// A block that was deleted long ago has no row, and so would look like a new one.
+	// r.Shared says that the part reuses the blocks of another object. If that was deleted long ago, its blocks have no
+	// rows, and checkBlocks has taken them for new ones.
 	if r.Shared && slices.ContainsFunc(r.Blocks, func(b *commonpb.Block) bool { return !BlockReferenced(c.tx, b.Id) }) {
 		return nil, ozerr.New(ozerr.InvalidRequest, "the source of the part was deleted")
 	}
@@ -126,13 +128,14 @@ func (c *call) commitPart(u *upload, r *ompb.CommitPart) (*ompb.Response, error)
 	if c.countsMetadata() { // as much as in the completed object, so that no quota refuses the completion
 		p.MetadataBytes = uint64(listBytes(u.key, len(p.Blocks), 1))
 	}
-	added := u.sizeWith(p).minus(u.sizeWith(old))
+	added := u.usageWith(p).minus(u.usageWith(old))
 	if err := c.checkQuota(u.bucket, added); err != nil {
 		return nil, err
 	}
-	c.count(u.bucket, added)
+	c.countUsage(u.bucket, added)
 	ref := partReference(u.id, r.Number)
 	c.addReference(ref, p.Blocks)
+	// The replaced part had the same reference, which stays in the blocks that the new part uses too.
 	c.removeReference(ref, old.GetBlocks(), p.Blocks)
 	table.Parts.Put(c.tx, row, p)
 	p.Blocks = nil
@@ -141,7 +144,7 @@ func (c *call) commitPart(u *upload, r *ompb.CommitPart) (*ompb.Response, error)
 
 func (c *call) listParts(u *upload, r *ompb.ListParts) (*ompb.Response, error) {
 	list := &ompb.PartList{Upload: u.full()}
-	limit := page(r.Limit)
+	limit := pageSize(r.Limit)
 	for _, p := range table.Parts.Scan(c.tx, u.id, append(table.PartKey(u.id, r.After), 0)) {
 		if len(list.Parts) == limit {
 			list.Truncated = true
@@ -153,8 +156,8 @@ func (c *call) listParts(u *upload, r *ompb.ListParts) (*ompb.Response, error) {
 	return &ompb.Response{Result: &ompb.Response_Parts{Parts: list}}, nil
 }
 
-// sizeWith returns how much the upload and these parts add to the usage.
-func (u *upload) sizeWith(parts ...*ompb.PartInfo) amount {
+// usageWith returns how much the upload and these parts add to the usage.
+func (u *upload) usageWith(parts ...*ompb.PartInfo) amount {
 	s := amount{metadata: int64(u.info.MetadataBytes)}
 	for _, p := range parts {
 		s.bytes += int64(p.GetSize())
@@ -183,7 +186,7 @@ func (c *call) abortUpload(u *upload, _ *ompb.AbortUpload) (*ompb.Response, erro
 
 // closeUpload removes an upload and its parts. Blocks that belong to a key are kept.
 func (c *call) closeUpload(u *upload, parts []*ompb.PartInfo) {
-	c.count(u.bucket, amount{}.minus(u.sizeWith(parts...)))
+	c.countUsage(u.bucket, amount{}.minus(u.usageWith(parts...)))
 	for _, p := range parts {
 		c.removeReference(partReference(u.id, p.Number), p.Blocks, nil)
 		table.Parts.Delete(c.tx, table.PartKey(u.id, p.Number))

@@ -10,9 +10,9 @@ import (
 // Usage is counted with every change, for the bucket, its volume and the user who owns it.
 
 // Names of rows in table.Usage.
-func bucketUsage(b *ompb.BucketInfo) []byte { return usageRow('b', string(table.U64(b.Id))) }
-func volumeUsage(volume string) []byte      { return usageRow('v', volume) }
-func userUsage(user string) []byte          { return usageRow('u', user) }
+func bucketUsageRow(b *ompb.BucketInfo) []byte { return usageRow('b', string(table.U64(b.Id))) }
+func volumeUsageRow(volume string) []byte      { return usageRow('v', volume) }
+func userUsageRow(user string) []byte          { return usageRow('u', user) }
 
 func usageRow(kind byte, name string) []byte {
 	return append(append(make([]byte, 0, 1+len(name)), kind), name...)
@@ -27,8 +27,8 @@ type scope struct {
 // scopes returns the bucket, the volume and the user whose usage includes the objects of b.
 func scopes(b *ompb.BucketInfo) [3]scope {
 	return [...]scope{
-		{bucketUsage(b), "bucket", b.Name}, {volumeUsage(b.Volume), "volume", b.Volume},
-		{userUsage(b.Owner), "user", b.Owner},
+		{bucketUsageRow(b), "bucket", b.Name}, {volumeUsageRow(b.Volume), "volume", b.Volume},
+		{userUsageRow(b.Owner), "user", b.Owner},
 	}
 }
 
@@ -51,13 +51,14 @@ func (s amount) minus(t amount) amount {
 	return amount{s.bytes - t.bytes, s.objects - t.objects, s.metadata - t.metadata}
 }
 
-// count adds s to the usage of the bucket, the volume and the user.
-func (c *call) count(b *ompb.BucketInfo, s amount) {
+// countUsage adds s to the usage of the bucket, the volume and the user.
+func (c *call) countUsage(b *ompb.BucketInfo, s amount) {
 	for _, scope := range scopes(b) {
 		c.addUsage(scope.row, s)
 	}
 }
 
+// addUsage adds an amount to a row of table.Usage. Negative numbers wrap around as uint64, and so are subtracted.
 func (c *call) addUsage(row []byte, s amount) {
 	if s == (amount{}) {
 		return
@@ -74,15 +75,15 @@ func (c *call) usage(row []byte) *ompb.Usage { return table.Usage.GetOrEmpty(c.t
 
 // used returns the usage of a bucket.
 func (c *call) used(b *ompb.BucketInfo) amount {
-	u := c.usage(bucketUsage(b))
+	u := c.usage(bucketUsageRow(b))
 	return amount{int64(u.Bytes), int64(u.Objects), int64(u.MetadataBytes)}
 }
 
 // moveUsage moves the usage of a bucket to another owner.
 func (c *call) moveUsage(b *ompb.BucketInfo, to string) {
 	s := c.used(b)
-	c.addUsage(userUsage(b.Owner), amount{}.minus(s))
-	c.addUsage(userUsage(to), s)
+	c.addUsage(userUsageRow(b.Owner), amount{}.minus(s))
+	c.addUsage(userUsageRow(to), s)
 }
 
 // usageResponse returns a copy of u, because later requests of the transaction change u.
@@ -98,12 +99,12 @@ func (c *call) usageIn(s *ompb.UsageScope) ([]byte, *ompb.Usage, error) {
 		if err != nil {
 			return nil, nil, err
 		}
-		return bucketUsage(b), c.usage(bucketUsage(b)), nil
+		return bucketUsageRow(b), c.usage(bucketUsageRow(b)), nil
 	case *ompb.UsageScope_Volume:
 		_, err := c.volume(s.Volume)
-		return volumeUsage(s.Volume), c.usage(volumeUsage(s.Volume)), err
+		return volumeUsageRow(s.Volume), c.usage(volumeUsageRow(s.Volume)), err
 	case *ompb.UsageScope_User:
-		return userUsage(s.User), c.usage(userUsage(s.User)), checkShort(s.User)
+		return userUsageRow(s.User), c.usage(userUsageRow(s.User)), checkShort(s.User)
 	}
 	return nil, nil, ozerr.New(ozerr.InvalidRequest, "the request names no bucket, volume or user")
 }
@@ -118,12 +119,12 @@ func (c *call) getUsage(r *ompb.GetUsage) (*ompb.Response, error) {
 
 // BucketUsage returns the usage and the limits of a bucket.
 func BucketUsage(tx *table.Txn, b *ompb.BucketInfo) *ompb.Usage {
-	return (&call{tx: tx}).usage(bucketUsage(b))
+	return (&call{tx: tx}).usage(bucketUsageRow(b))
 }
 
 // TotalUsage returns the bytes and the objects of all buckets. It reads one row for each volume.
 func TotalUsage(tx *table.Txn) (bytes, objects uint64) {
-	for _, u := range table.Usage.Scan(tx, volumeUsage(""), nil) {
+	for _, u := range table.Usage.Scan(tx, volumeUsageRow(""), nil) {
 		bytes += u.Bytes
 		objects += u.Objects
 	}

@@ -126,7 +126,7 @@ func BenchmarkUsage(b *testing.B) {
 				if err != nil {
 					b.Fatal(err)
 				}
-				c.count(bucket, object)
+				c.countUsage(bucket, object)
 				if n%requests > 0 {
 					continue
 				}

@@ -80,7 +80,8 @@ func (c *call) setUser(r *ompb.SetUser) (*ompb.Response, error) {
 	if r.SealedSecret != nil {
 		u.SealedSecret = r.SealedSecret
 		c.noteIAMChange(&ompb.IAMChange{NewSecrets: []string{u.Name}})
-		c.nextIAM() // a change of IAM that was confirmed with the old secret must fail
+		// Each change of IAM names the version that it expects. So one that the old secret has authorized now fails.
+		c.raiseIAMVersion()
 	}
 	u.ModifiedNs = c.now()
 	table.Users.Put(c.tx, []byte(u.Name), u)
@@ -105,7 +106,8 @@ func (c *call) newUser(name string) *ompb.UserInfo {
 
 func (c *call) checkUser(r *ompb.SetUser) error {
 	switch {
-	case !validUserName(r.Name) && !table.Users.Has(c.tx, []byte(r.Name)): // IAM allows more names
+	case !validUserName(r.Name) && !table.Users.Has(c.tx, []byte(r.Name)):
+		// An existing user passes, because IAM can create users with names that SetUser does not allow.
 		return ozerr.New(ozerr.InvalidArgument, "invalid user name %q: use 1 to %d printable ASCII characters without "+
 			"space, comma and colon", r.Name, maxUserName)
 	case !validText(r.GetDisplayName()):
@@ -192,10 +194,11 @@ func (c *call) deleteUser(r *ompb.DeleteUser) (*ompb.Response, error) {
 	if u == nil {
 		return nil, noUser(r.Name)
 	}
-	version := c.nextIAM() // a change of IAM that this user has begun must fail
+	// Each change of IAM names the version that it expects. So one that this user has begun now fails.
+	head := c.raiseIAMVersion()
 	if name := userDocument + u.Name; table.IAM.Has(c.tx, []byte(name)) {
 		c.noteDocuments(&ompb.IAMDocument{Name: name})
-		c.deleteIAM(version, name)
+		c.deleteIAM(head, name)
 	}
 	c.removeUser(u)
 	return userResponse(u), nil
@@ -234,7 +237,7 @@ func (c *call) findUser(r *ompb.FindUser) (*ompb.Response, error) {
 func (c *call) listUsers(r *ompb.ListUsers) (*ompb.Response, error) {
 	list := &ompb.UserList{}
 	rows := table.Users.Scan(c.tx, []byte(r.Prefix), []byte(afterName(r.After)))
-	list.Users, list.Truncated = firstRows(rows, page(r.Limit))
+	list.Users, list.Truncated = firstRows(rows, pageSize(r.Limit))
 	for _, u := range list.Users {
 		hideSecret(u)
 	}

@@ -57,7 +57,7 @@ func (c *call) deleteVolume(r *ompb.DeleteVolume) (*ompb.Response, error) {
 	if v.Buckets > 0 {
 		return nil, ozerr.New(ozerr.VolumeNotEmpty, "volume %s has %d buckets", v.Name, v.Buckets)
 	}
-	table.Usage.Delete(c.tx, volumeUsage(v.Name))
+	table.Usage.Delete(c.tx, volumeUsageRow(v.Name))
 	table.Volumes.Delete(c.tx, []byte(v.Name))
 	return volumeResponse(v), nil
 }
@@ -67,16 +67,16 @@ func (c *call) getVolume(r *ompb.GetVolume) (*ompb.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	v.Usage = c.usage(volumeUsage(v.Name))
+	v.Usage = c.usage(volumeUsageRow(v.Name))
 	return volumeResponse(v), nil
 }
 
 func (c *call) listVolumes(r *ompb.ListVolumes) (*ompb.Response, error) {
 	list := &ompb.VolumeList{}
 	rows := table.Volumes.Scan(c.tx, []byte(r.Prefix), []byte(afterName(r.After)))
-	list.Volumes, list.Truncated = firstRows(rows, page(r.Limit))
+	list.Volumes, list.Truncated = firstRows(rows, pageSize(r.Limit))
 	for _, v := range list.Volumes {
-		v.Usage = c.usage(volumeUsage(v.Name))
+		v.Usage = c.usage(volumeUsageRow(v.Name))
 	}
 	return &ompb.Response{Result: &ompb.Response_Volumes{Volumes: list}}, nil
 }

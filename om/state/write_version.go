@@ -32,22 +32,27 @@ const maxDate = 1 << 62
 // writeVersion dates a new version and adds it to its key, as PutObject does. Its blocks must have been checked.
 func (c *call) writeVersion(b *ompb.BucketInfo, w write) (*ompb.Response, error) {
 	v := w.version
+	// The cause is byCopy if the request comes from another store, by an import or by replication.
 	why := c.cause()
-	date := w.original.modifiedNs   // 0 unless v is a copy from another store
-	if why == byCopy && date == 0 { // without a date, the write is treated as an original
+	originalDate := w.original.modifiedNs // 0 unless v is a copy from another store
+	// A copy that brings no date is treated like a client's own write, and so is replicated to the targets.
+	if why == byCopy && originalDate == 0 {
 		why = byClient
 	}
-	v.CreatedNs = cmp.Or(date, c.now())
+	v.CreatedNs = cmp.Or(originalDate, c.now())
 	v.ModifiedNs = v.CreatedNs
-	v.Imported = v.Imported || date != 0
+	// Imported marks every copy that keeps its date. Replicated says that replication, not an import, has sent it.
+	v.Imported = v.Imported || originalDate != 0
 	v.Replicated = c.req.Replicated
-	fromOtherStore := date != 0 || c.req.Replica
+	fromOtherStore := originalDate != 0 || c.req.Replica
+	// The other store has chosen the ETag, which therefore need not follow from the bytes.
 	if fromOtherStore && !v.DeleteMarker {
 		v.ForeignEtag = true
 	}
 	if !v.DeleteMarker && v.Retention.GetMode() == "" {
-		// For a copy, the default counts from its own date, so that an import prolongs no retention.
-		v.Retention = b.ObjectLock.RetentionFrom(cmp.Or(date, c.latest()))
+		// The bucket's default retention applies. For a copy, it counts from the original date, so that an import
+		// prolongs no retention.
+		v.Retention = b.ObjectLock.RetentionFrom(cmp.Or(originalDate, c.latestNow()))
 	}
 	if w.condition != nil {
 		if err := precondition.Check(w.condition, c.briefCurrent(b, v.Key)); err != nil {
@@ -72,8 +77,9 @@ func (c *call) addNewest(b *ompb.BucketInfo, v *ompb.KeyInfo, event string) edit
 	return edit{old: c.find(b, v.Key, nullVersion), new: v, event: event}
 }
 
-// orderCopy adjusts the edit from addNewest if the version is a copy from another store and versioning is
-// enabled. The copy is then ordered by its date, and replaces any version with the same id.
+// orderCopy adjusts an edit that would add the newest version, if that version is a copy from another store and
+// versioning is enabled. The copy is then ordered by its original date, keeps its original id, and replaces any version
+// with that id.
 func (c *call) orderCopy(b *ompb.BucketInfo, e edit, w write) (edit, error) {
 	id := w.original.id
 	date := w.original.modifiedNs
@@ -89,23 +95,27 @@ func (c *call) orderCopy(b *ompb.BucketInfo, e edit, w write) (edit, error) {
 	}
 	e.old = c.find(b, e.key(), id)
 	e.getsID = false
+	// Rows store the id of the null version as "".
 	if id != nullVersion {
 		e.new.VersionId = id
 	}
 	idWithoutDate := date == 0 && id != nullVersion
 	isNewReplica := e.old == nil && c.req.Replicated
 	switch {
-	case idWithoutDate && c.replicatesVersions(b): // it would replace that version at the targets
+	case idWithoutDate && c.replicatesVersions(b):
+		// A copy without a date is replicated like a client's write, and would replace that version at the targets.
 		return e, ozerr.New(ozerr.InvalidRequest, "in a replicated bucket, a copy with an id needs a date too")
 	case e.old != nil && w.condition.GetKeepVersions():
 		return e, ozerr.New(ozerr.PermissionDenied, "the version %s exists, and the caller may not delete it", id)
 	case isNewReplica && c.deletionIsUnsent(b, e.key(), id):
+		// The other store does not know of the deletion yet, and must not bring the version back.
 		return e, ozerr.New(ozerr.PreconditionFailed, "the version %s has just been deleted here", id)
 	}
 	return e, nil
 }
 
-// checkForeignID returns an error if a version of b cannot have this id of another store.
+// checkForeignID checks the version id that a copy brings from another store. The id must not have the form of om's own
+// ids, and the bucket must have versioning enabled.
 func checkForeignID(b *ompb.BucketInfo, id string) error {
 	if id == "" || id == nullVersion {
 		return nil

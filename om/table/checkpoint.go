@@ -23,6 +23,8 @@ const (
 	checkpointSize  = 8 + 8 + 8 + 4
 )
 
+// readCheckpoint returns the position up to which the database is durable, or zero if there is no checkpoint yet. In
+// the file, the index and the term follow a magic of 8 bytes.
 func readCheckpoint(dir string) (position, error) {
 	b, err := uncached.ReadFile(filepath.Join(dir, checkpointName))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -57,10 +57,9 @@ type DB struct {
 	behind  *pendingWrite  // the commit at applied, until badger has all its rows
 }
 
-// Open opens or creates the database in dir. It completes or undoes an interrupted Replace,
-// verifies the tables (but see Unverified), and removes empty logs. The state is that of the
-// checkpoint. Applied returns its position, 0 if there never was a Barrier, and the raft log must
-// be replayed from there.
+// Open opens or creates the database in dir. It completes or undoes an interrupted Replace, and verifies the files; for
+// a large database, a part of that is left to Verify. The state is that of the checkpoint, and the raft log must be
+// replayed from there. Applied returns that position, or 0 for a new database.
 func Open(dir string, o Options) (*DB, error) {
 	if err := atomicfile.RecoverDir(dir); err != nil {
 		return nil, err
@@ -73,6 +72,8 @@ func Open(dir string, o Options) (*DB, error) {
 		return nil, err
 	}
 	unverified, err := verifyTables(dir, o)
+	// From verifyTables to openBadger, the first error skips the remaining steps. openError then finds out whether the
+	// real reason is that another process has the directory.
 	if err == nil && !o.ReadOnly {
 		err = errors.Join(atomicfile.MkdirAll(dir, 0o700), removeEmptyLogs(dir))
 	}
@@ -107,6 +108,7 @@ func Open(dir string, o Options) (*DB, error) {
 	if err != nil {
 		return nil, errors.Join(err, db.b.Close())
 	}
+	// Compactions may drop the old versions of rows that the checkpoint no longer shows.
 	db.b.SetDiscardTs(checkpoint.index)
 	return db, nil
 }
@@ -122,8 +124,9 @@ func openError(dir string, err error) error {
 	return fmt.Errorf("open metadata in %s: %w", dir, err)
 }
 
-// checkCheckpoint compares the checkpoint with the applied row, and takes the Sum from there. A commit writes this row
-// last, so it is missing if the log was truncated before it.
+// checkCheckpoint verifies that badger has the commit that the checkpoint names, and loads db.sum. Each commit ends by
+// writing the applied row, with its position and the Sum of all rows. So if badger's log has lost its end, that row
+// shows another position.
 func (db *DB) checkCheckpoint() error {
 	if db.applied.index == 0 {
 		return nil

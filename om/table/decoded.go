@@ -30,6 +30,7 @@ type decodedRow struct {
 // Get returns a row, or nil if it does not exist. In an Update transaction, every call returns the
 // same message. Change it only if Put follows.
 func (d Decoded[M, P]) Get(t *Txn, key []byte) P {
+	// A view has no cache of decoded rows.
 	if t.decoded == nil {
 		return d.rows.Get(t, key)
 	}

@@ -57,6 +57,7 @@ func (t *Txn) Export(w io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("export the metadata database: %w", err)
 	}
+	// A key length of 0 ends the rows. Their number follows, and then the checksum of everything before it.
 	out.Write(binary.BigEndian.AppendUint64([]byte{0}, rows))
 	if err := out.Flush(); err != nil {
 		return err
@@ -65,8 +66,8 @@ func (t *Txn) Export(w io.Writer) error {
 	return err
 }
 
-// eachVerifiedRow calls f with every row that badger has for a view, and returns their number. If they differ from
-// their Sum, the database fails.
+// eachVerifiedRow calls f with every row that badger has for a view, and returns their number. It adds up the hashes of
+// the rows on the way. If the total differs from the recorded Sum, the whole database is marked as failed.
 func (t *Txn) eachVerifiedRow(f func(key, value []byte) error) (count uint64, err error) {
 	var rows tally
 	for key, value := range t.StoredRows(nil, nil) {
@@ -78,6 +79,7 @@ func (t *Txn) eachVerifiedRow(f func(key, value []byte) error) (count uint64, er
 		}
 		count++
 	}
+	// After a read error, the scan is incomplete, so a difference proves nothing.
 	if err := rows.check(); err != nil && t.err == nil {
 		return 0, t.db.fail(err)
 	}
@@ -99,13 +101,15 @@ func Import(dir string, r io.Reader, o Options) (index, term uint64, err error) 
 	return p.index, p.term, atomicfile.Sync(filepath.Dir(dir))
 }
 
+// importInto builds a database in dir from an export, makes it durable, and returns its position in the raft log.
 func importInto(dir string, r io.Reader, o Options) (p position, err error) {
 	in := &summed{r: bufio.NewReaderSize(r, 256<<10), sum: crc32c.New()}
 	if p, err = in.header(); err != nil {
 		return p, err
 	}
 	o.ReadOnly = false
-	// The tables get 32 times the base size, and up to 16 of them wait in memory for a slow disk.
+	// A small base size limits the memory: the imported tables get 32 times that size, and up to 16 of them wait in
+	// memory for a slow disk.
 	b, err := badger.OpenManaged(badgerOptions(dir, o).WithBaseTableSize(512 << 10))
 	if err != nil {
 		return p, err
@@ -113,6 +117,7 @@ func importInto(dir string, r io.Reader, o Options) (p position, err error) {
 	if err := errors.Join(buildTables(b.NewStreamWriter(), in, p.index), b.Close()); err != nil {
 		return p, err
 	}
+	// badger is closed again. This DB only serves to sync the files.
 	db := &DB{dir: dir, sync: atomicfile.Sync}
 	if err := db.syncFiles(); err != nil {
 		return p, err

@@ -64,7 +64,9 @@ func (db *DB) fail(err error) error {
 	if first := db.Err(); first != nil {
 		return first
 	}
-	if !db.ro { // before any transaction can see the failure, and end the process
+	// The file that tells Open to verify is written first, because a transaction that sees the failure ends the
+	// process.
+	if !db.ro {
 		err = errors.Join(err, atomicfile.ReplaceFile(filepath.Join(db.dir, suspectName), nil, atomicfile.Sync))
 	}
 	f.first.Store(&err)

@@ -41,6 +41,7 @@ func (db *DB) withFullDisk(options badger.Options) badger.Options {
 	// Each start on a full disk leaves a small log behind, and badger opens only if all logs fit into its queue.
 	logs, _ := fs.Glob(os.DirFS(db.dir), "*.mem") // fails only for a bad pattern
 	options.NumMemtables = max(options.NumMemtables, len(logs))
+	// Only our patch of badger can repeat a failed write.
 	patched, ok := any(options).(retryingOptions)
 	if !ok {
 		return options
@@ -56,7 +57,8 @@ func (db *DB) lacksSpace(bytes int64) bool {
 	return unix.Statfs(db.dir, &disk) == nil && int64(disk.Bavail)*int64(disk.Bsize) < bytes+largestFault
 }
 
-// retryLog returns nil if a failed write to a log should be repeated.
+// retryLog decides about a failed write to one of badger's logs. It returns nil to repeat the write, or else the error
+// to report. failures counts the attempts that have failed so far.
 func (db *DB) retryLog(path string, failures int, cause error) error {
 	switch {
 	case !mayMeanFull(cause):
@@ -64,10 +66,12 @@ func (db *DB) retryLog(path string, failures int, cause error) error {
 	case ballast.Release(path, failures): // gives up some of the reserved space
 		return nil
 	case failures < blindRetries:
+		// The disk may have got free space just now.
 		return nil
 	case db.lacksSpace(0):
 		return fmt.Errorf("write %s: %w", path, syscall.ENOSPC)
 	}
+	// The disk has space, so the fault was an I/O error.
 	return fmt.Errorf("write %s: %w", path, syscall.EIO)
 }
 
@@ -76,6 +80,7 @@ func (db *DB) retryTable(path string, failures int, cause error, closed func() b
 	if !mayMeanFull(cause) {
 		return cause
 	}
+	// Give the space of the half-written file back while waiting.
 	size, err := deallocate(path)
 	if err != nil {
 		return errors.Join(cause, err)
@@ -91,6 +96,7 @@ func (db *DB) retryTable(path string, failures int, cause error, closed func() b
 		case closed():
 			return errClosedWhileFull
 		case current == nil || current != commit:
+			// No commit is pending, or another one than before. So commits are not stuck, and the timer starts over.
 			commit = current
 			since = time.Now()
 		case time.Since(since) > longestStall:

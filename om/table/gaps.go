@@ -51,6 +51,7 @@ func (g *gaps) skip(key []byte, index uint64) (from, to []byte) {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
 	for _, e := range g.list {
+		// A gap holds from the index emptyAt on. With 0, no view has confirmed it yet.
 		isEmpty := e.emptyAt != 0 && e.emptyAt <= index
 		reachesFurther := e.from <= string(key) && e.to > string(to)
 		if isEmpty && reachesFurther {
@@ -61,12 +62,15 @@ func (g *gaps) skip(key []byte, index uint64) (from, to []byte) {
 	return from, to
 }
 
-// record notes that the state at an index has no row in a range.
+// record notes that a view at an index has found no row in a range, so that later scans can skip it. If there were
+// commits after that index, they may have written into the range. The gap is then unconfirmed (emptyAt is 0) until a
+// later view finds it empty too.
 func (g *gaps) record(from, to string, index uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for i, e := range g.list {
-		// This view can confirm a gap if all commits after the view's index have been applied to the gap.
+		// Each commit after e.watched has shortened the gap if necessary. A view that has seen all earlier commits can
+		// therefore confirm the gap.
 		canConfirm := e.emptyAt == 0 && e.watched <= index
 		beginsInRange := from <= e.from && e.from < to
 		if canConfirm && beginsInRange {
@@ -83,7 +87,8 @@ func (g *gaps) record(from, to string, index uint64) {
 	g.list = append(g.list[excess:], e)
 }
 
-// commit shortens the gaps in which a commit at an index has written rows. Views at that index must not exist yet.
+// commit shortens each gap so that it ends before the first row that a commit has written into it. A gap is a range of
+// row keys that scans skip, because it has only deleted rows. Views at the commit's index must not exist yet.
 func (g *gaps) commit(writes map[string][]byte, index uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -125,8 +130,9 @@ func (i *Iter) passVersions() {
 	i.it.Seek(i.passed)
 }
 
-// passTombstones moves badger's iterator on to a row, unless it is at one. It must be at the newest version of a key,
-// and the view must have no row between start and that key.
+// passTombstones moves badger's iterator past the tombstones of deleted rows, to the next live row. The iterator must
+// be at the newest version of a key. The view must have no row between start and that key, because a long walk is
+// remembered as a gap from start on, which later scans skip.
 func (i *Iter) passTombstones(start []byte) {
 	if !i.atTombstone() {
 		return

@@ -34,8 +34,8 @@ type written struct {
 	index uint64
 }
 
-// ChangedSince returns the keys of at least the rows that were written or deleted after an index. known is false if
-// that is too long ago.
+// ChangedSince returns the keys of the rows that were written or deleted after an index, and perhaps of others. known
+// is false if the list may be incomplete: the index is too long ago, or the writes to this table are not logged.
 func (r Rows[M, P]) ChangedSince(t *Txn, index uint64) (keys []string, known bool) {
 	h := t.db.hot
 	h.mu.RLock()
@@ -86,8 +86,7 @@ func (h *hotRows) add(key, value []byte, index uint64) {
 	}
 }
 
-// commit adds the rows that a commit at an index has written. Views at that index must not exist
-// yet.
+// commit updates the cache with the rows that a commit at an index has written. Views at that index must not exist yet.
 func (h *hotRows) commit(writes map[string][]byte, index uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -96,10 +95,12 @@ func (h *hotRows) commit(writes map[string][]byte, index uint64) {
 		if isHot(key[0]) {
 			h.put(key, hotRow{value: value, since: index})
 		}
+		// For some tables, ChangedSince also needs a log of the recent writes. key[0] names the table.
 		if strings.IndexByte(watchedTables, key[0]) >= 0 {
 			h.recent = append(h.recent, written{key, index})
 		}
 	}
+	// Drop the oldest writes from that log, and note after which index it is still complete.
 	if extra := len(h.recent) - maxHotRows; extra > 0 {
 		h.recentAfter = h.recent[extra-1].index
 		h.recent = h.recent[extra:]

@@ -31,12 +31,13 @@ func (t *Txn) iter(table byte, prefix []byte) *Iter {
 }
 
 // iterWith returns an iterator that merges badger's rows with those that badger lacks so far: the writes of t, and
-// those of the last commit. A view waits for that commit instead.
+// those of the last commit (t.behind), which is stored in the background.
 func (t *Txn) iterWith(table byte, prefix []byte, opts badger.IteratorOptions) *Iter {
 	full := append([]byte{table}, prefix...)
 	own := t.names(string(full))
 	if t.writes == nil {
-		t.Fail(t.behind.wait()) // gaps and SinceTs describe what badger has
+		// A view waits for that commit instead, because its shortcuts (gaps and SinceTs) know only badger's rows.
+		t.Fail(t.behind.wait())
 	} else if t.behind != nil {
 		own = append(own, t.behind.names(string(full))...)
 	}
@@ -90,11 +91,13 @@ func (i *Iter) Seek(key []byte) bool {
 	if bytes.Compare(full, i.prefix) < 0 {
 		full = i.prefix
 	}
+	// In a view, badger also returns deleted rows, which seekInView skips.
 	if i.allVersions {
 		i.seekInView(full)
 	} else {
 		i.it.Seek(full)
 	}
+	// Seek in the buffered writes too. settle then picks the smaller of the two rows.
 	i.next, _ = slices.BinarySearch(i.own, string(full))
 	return i.settle()
 }
@@ -108,6 +111,7 @@ func (i *Iter) Next() bool {
 	case i.value != nil: // the current row is a buffered one
 		i.next++
 	case i.allVersions:
+		// In a view, badger also returns old versions and deleted rows, so skip both.
 		i.passVersions()
 		i.passTombstones(i.passed)
 	default:
@@ -116,22 +120,22 @@ func (i *Iter) Next() bool {
 	return i.settle()
 }
 
-// settle chooses the smaller of badger's row and the buffered row. A buffered row hides one of
-// badger with the same key.
+// settle chooses the smaller of badger's row and the buffered row. A buffered row hides one of badger with the same
+// key. It reports whether there is a row. i.value stays nil if the row is badger's.
 func (i *Iter) settle() bool {
 	for i.t.intact() {
-		stored := i.it.ValidForPrefix(i.prefix)
+		badgerHasRow := i.it.ValidForPrefix(i.prefix)
 		if i.next == len(i.own) { // no buffered rows are left
-			i.ok = stored
+			i.ok = badgerHasRow
 			i.value = nil
-			if stored {
+			if badgerHasRow {
 				i.current = i.it.Item().Key()
 			}
 			return i.ok
 		}
-		own := i.own[i.next]
-		if stored {
-			cmp := strings.Compare(own, string(i.it.Item().Key()))
+		buffered := i.own[i.next]
+		if badgerHasRow {
+			cmp := strings.Compare(buffered, string(i.it.Item().Key()))
 			if cmp > 0 { // badger's row comes first
 				i.ok = true
 				i.value = nil
@@ -142,10 +146,10 @@ func (i *Iter) settle() bool {
 				i.it.Next()
 			}
 		}
-		if value, _ := i.t.unstored(own); value != nil {
+		if value, _ := i.t.unstored(buffered); value != nil {
 			i.ok = true
 			i.value = value
-			i.current = []byte(own)
+			i.current = []byte(buffered)
 			return true
 		}
 		i.next++ // the buffered write is a deletion

@@ -103,8 +103,8 @@ func LayoutBlocks(t *Txn, l *ompb.Layout, fromRow uint64) iter.Seq2[uint64, Stor
 	}
 }
 
-// LayoutParts returns the parts of a layout. Unless something may have been appended, the first row without parts
-// ends the search.
+// LayoutParts yields the parts in the body rows of a layout. Normally the parts fill the first rows, so a row without
+// parts ends the search. If appended is set, all rows are read, because an append adds its part to the last row.
 func LayoutParts(t *Txn, l *ompb.Layout, appended bool) iter.Seq[StoredPart] {
 	return func(yield func(StoredPart) bool) {
 		for row := range l.GetRows() {

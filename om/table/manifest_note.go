@@ -32,8 +32,10 @@ const (
 	changeHead   = 8 // length u32 and checksum u32 of a change
 )
 
-// manifestNote returns the note for the complete changes in a MANIFEST, nil if there are none.
+// manifestNote returns the note with which Open can detect that badger's MANIFEST was truncated, or nil if the MANIFEST
+// has no complete change.
 func manifestNote(manifest []byte) []byte {
+	// Find the end of the last complete change. The head of each change begins with its length.
 	end := manifestHead
 	for len(manifest)-end >= changeHead {
 		next := end + changeHead + int(binary.BigEndian.Uint32(manifest[end:]))
@@ -45,13 +47,16 @@ func manifestNote(manifest []byte) []byte {
 	if end == manifestHead {
 		return nil
 	}
+	// The note has the length and the checksum of the MANIFEST up to there; the head of the first change, which differs
+	// once badger has rewritten the file; and its own checksum.
 	b := binary.BigEndian.AppendUint64([]byte(noteMagic), uint64(end))
 	b = binary.BigEndian.AppendUint32(b, crc32c.Sum(manifest[:end]))
 	b = append(b, manifest[manifestHead:manifestHead+changeHead]...)
 	return binary.BigEndian.AppendUint32(b, crc32c.Sum(b))
 }
 
-// checkManifest compares the MANIFEST with the note. Without a note, it returns nil.
+// checkManifest returns ErrCorrupt if badger's MANIFEST has lost or changed bytes that were durable. The note, a file
+// from the last checkpoint, has their length and checksum. Without a note, nothing is checked.
 func checkManifest(dir string) error {
 	note, err := uncached.ReadFile(filepath.Join(dir, noteName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -93,7 +98,8 @@ func (db *DB) repairManifest() error {
 	return err
 }
 
-// syncFiles makes the logs and the manifest durable, and then writes the note.
+// syncFiles makes the logs and the manifest durable, and then writes the note. The note is a file with the length and
+// the checksum of the manifest.
 //
 // Invariant: while there is a note, each row of the checkpoint is in a table that the note covers, or in the one log
 // that has the applied row. Open notices the loss of either without reading the rows. An older log that is still being
@@ -101,6 +107,7 @@ func (db *DB) repairManifest() error {
 func (db *DB) syncFiles() error {
 	entries, err := os.ReadDir(db.dir)
 	logs := slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return filepath.Ext(e.Name()) != ".mem" })
+	// An older log exists, or that cannot be ruled out. So remove the note, and only sync.
 	if err != nil || len(logs) > 1 {
 		db.note = nil
 		return errors.Join(os.RemoveAll(filepath.Join(db.dir, noteName)), syncLogs(db.dir, db.sync))

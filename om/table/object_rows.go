@@ -38,8 +38,9 @@ func (b body) key(chunk uint64) []byte {
 	return binary.BigEndian.AppendUint32(PositionKey(b.index, b.ordinal), uint32(chunk))
 }
 
-// split splits the value of a key row into the encoded fields of a listing, the name of the body rows, and the other
-// encoded fields. The package comment has the format.
+// split takes the value of a key row apart. The value consists of the length of the head; the head, with the encoded
+// fields that listings need; the number of body rows; their raft index and ordinal, if there are any; and the other
+// encoded fields. Body rows hold long lists of blocks and parts.
 func split(v []byte) (head []byte, b body, rest []byte, err error) {
 	headSize, width := binary.Uvarint(v)
 	if width <= 0 || uint64(len(v)-width) < headSize {
@@ -158,6 +159,8 @@ func (k KeyTable) Change(t *Txn, row []byte, info *ompb.KeyInfo) {
 // a large object costs no more than one to a small object.
 func (k KeyTable) Extend(t *Txn, index uint64, row []byte, info, more *ompb.KeyInfo) {
 	b := k.body(t, row)
+	// Long lists are in body rows already. Short ones are in the key row, and putBody moves them out once they are
+	// long.
 	if b.chunks > 0 {
 		b = b.extend(t, more)
 	} else {
@@ -198,7 +201,9 @@ func (k KeyTable) put(t *Txn, row []byte, info *ompb.KeyInfo, b body) {
 	}
 	h := &t.pieces[0]
 	rest := &t.pieces[1]
+	// h gets the fields that listings decode, and rest gets all others.
 	divide(info, h, rest)
+	// The blocks and parts are in body rows, and are not stored twice.
 	if b.chunks > 0 {
 		rest.Blocks = nil
 		rest.Parts = nil
@@ -295,7 +300,8 @@ func putBody(t *Txn, index uint64, info *ompb.KeyInfo) body {
 	return body{index: index, ordinal: t.Ordinal(index)}.add(t, info)
 }
 
-// add writes further body rows.
+// add writes the blocks and parts of info into new body rows, up to BodyPieces of each per row. It returns b with the
+// new number of rows.
 func (b body) add(t *Txn, info *ompb.KeyInfo) body {
 	pieces := max(len(info.Blocks), len(info.Parts))
 	for at := 0; at < pieces; at += BodyPieces {

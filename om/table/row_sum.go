@@ -82,11 +82,13 @@ func (t *Txn) sumAfterWrites() Sum {
 // tally compares all rows of a database with the Sum in its applied row.
 type tally struct{ found, recorded Sum }
 
+// add takes one stored row into account. The applied row has the recorded Sum, and all other rows add up to the Sum
+// that is found.
 func (c *tally) add(key, value []byte) (err error) {
 	switch {
 	case len(value) == 0 || value[0] != format:
 		return fmt.Errorf("%w: row %q has an unknown format", ErrCorrupt, key)
-	case key[0] == prefixApplied[0]:
+	case key[0] == appliedRowKey[0]:
 		_, c.recorded, err = decodeApplied(value[1:])
 	default:
 		c.found = c.found.plus(sumOf(key, value[1:]))

@@ -12,6 +12,7 @@ import (
 // StoredRows and StoredRow are for exports and for the check of the store. They use no cache, and decode nothing.
 func (t *Txn) StoredRows(prefix, from []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
+		// The last commit may still be on its way into badger. Fail ignores a nil error.
 		t.Fail(t.behind.wait())
 		it := t.b.NewIterator(badger.IteratorOptions{Prefix: prefix})
 		defer it.Close()

@@ -15,7 +15,7 @@ import (
 // format is the first byte of every value.
 const format = 1
 
-var prefixApplied = []byte{'M'}
+var appliedRowKey = []byte{'M'}
 
 // Txn is a view of the tables at an index. A Txn from Update also has buffered writes. It is not
 // safe for concurrent use.
@@ -147,13 +147,15 @@ func (t *Txn) Commit(index, term uint64) error {
 	}
 	t.writeDecoded()
 	sum := t.sumAfterWrites()
+	// badger must have all rows of the previous commit before it gets the next one.
 	t.Fail(t.behind.wait())
 	if t.err != nil {
-		clear(t.db.results) // it has rows of this commit
+		// sumAfterWrites has cached the Sums of rows that now will not be written.
+		clear(t.db.results)
 		return t.err
 	}
 	p := position{index, term}
-	t.writes[string(prefixApplied)] = encodeApplied(p, sum)
+	t.writes[string(appliedRowKey)] = encodeApplied(p, sum)
 	t.db.sum = sum
 	t.db.publish(t.buffer, p)
 	return nil
@@ -167,6 +169,7 @@ func (t *Txn) Discard() {
 	t.done = true
 	t.b.Discard()
 	t.db.release(t.index)
+	// Only an Update transaction has writes, and it holds the lock that admits one writer.
 	if t.writes != nil {
 		t.db.writer.Unlock()
 	}
@@ -178,12 +181,14 @@ func (t *Txn) get(key []byte, f func(value []byte) error) bool {
 	if t.err != nil {
 		return false
 	}
+	// Ask the writes that badger lacks first, where nil is a deletion; then the caches; and badger last.
 	if value, ok := t.unstored(string(key)); ok {
 		return value != nil && t.decode(key, value, f)
 	}
 	if isHot(key[0]) {
 		return t.getHot(key, f)
 	}
+	// An Update transaction caches what it reads, except for body rows, which are large and read only once.
 	if t.reads != nil && key[0] != bodyRows.prefix {
 		return t.getCached(key, f)
 	}
@@ -272,6 +277,7 @@ func (t *Txn) put(key, value []byte) {
 // an earlier run with other batches may have left the row in the files.
 func (t *Txn) del(key []byte) { t.write(key, nil) }
 
+// write buffers a row until the commit. A nil value deletes the row.
 func (t *Txn) write(key, value []byte) {
 	if t.writes == nil {
 		t.Fail(errors.New("write in a view"))
@@ -303,10 +309,11 @@ func (t *Txn) noteVersion(row string) {
 
 // names returns the names of the buffered rows under a prefix, in any order.
 func (b buffer) names(prefix string) (names []string) {
+	// The version rows of one object are looked up often, so b.versions indexes them. Other prefixes need a search.
 	const shortest = 1 + 8 + 1 + 2 // the table's byte, the bucket id, a key of one byte, and the end of esc(key)
 	mayNameKey := prefix[0] == versionRows && len(prefix) >= shortest
 	if mayNameKey && strings.HasSuffix(prefix, "\x00\x01") {
-		// This is a complete VersionsKey, because esc(s) contains these two bytes only at its end.
+		// The prefix names exactly one object, because an escaped key has these two bytes only at its end.
 		return slices.Clone(b.versions[prefix])
 	}
 	for key := range b.writes {
@@ -319,7 +326,7 @@ func (b buffer) names(prefix string) (names []string) {
 
 // appliedRow returns the position and the Sum at t's index. Both are zero in an empty database.
 func (t *Txn) appliedRow() (p position, sum Sum) {
-	t.get(prefixApplied, func(v []byte) (err error) { p, sum, err = decodeApplied(v); return err })
+	t.get(appliedRowKey, func(v []byte) (err error) { p, sum, err = decodeApplied(v); return err })
 	return p, sum
 }
 
@@ -337,8 +344,9 @@ func (t *Txn) SetMeta(name string, value []byte) { Extra.Put(t, []byte(name), va
 // of the state. A value is valid for one iteration.
 func (t *Txn) All() iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
+		// Each table is named by a letter, which is the first byte of its row keys.
 		for table := byte('A'); table <= 'z'; table++ {
-			if table == prefixApplied[0] || table == Extra.prefix {
+			if table == appliedRowKey[0] || table == Extra.prefix {
 				continue
 			}
 			for key, value := range (Raw{table}).Scan(t, nil, nil) {

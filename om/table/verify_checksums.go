@@ -29,8 +29,8 @@ func (db *DB) Verify(ids ...uint64) error {
 	for _, id := range ids {
 		err := db.verifyTable(id)
 		if err != nil && !slices.Contains(db.Files(), id) {
-			info, gone := os.Stat(badgertable.NewFilename(id, db.dir))
-			if gone != nil || info.Size() == 0 { // badger empties a file before it removes it
+			info, statErr := os.Stat(badgertable.NewFilename(id, db.dir))
+			if statErr != nil || info.Size() == 0 { // badger empties a file before it removes it
 				continue
 			}
 		}
@@ -56,14 +56,16 @@ func (db *DB) verifyTable(id uint64) error {
 	return db.compareWithDisk(id, t.Data)
 }
 
-// compareWithDisk writes a table again if the disk differs from the verified content. The page cache may then have the
-// last good copy.
+// compareWithDisk repairs a table file that is damaged on the disk, but still intact in the page cache. content is the
+// verified content, as read through that cache.
 func (db *DB) compareWithDisk(id uint64, content []byte) error {
 	path := badgertable.NewFilename(id, db.dir)
+	// This read bypasses the page cache. EIO counts as damage, which the write below may repair.
 	stored, err := db.readDisk(path)
 	if err != nil && !errors.Is(err, syscall.EIO) {
 		return err
 	}
+	// Nothing is to do if the disk agrees, or if a compaction has deleted the table meanwhile.
 	if bytes.Equal(stored, content) || !slices.Contains(db.Files(), id) {
 		return nil
 	}
@@ -89,9 +91,11 @@ func (db *DB) Rewritten() uint64 { return db.rewritten.Load() }
 // read. The caller should Verify all Files soon.
 func (db *DB) Unverified() bool { return db.unverified }
 
-// verifyRows compares the rows with their Sum, and then removes the mark of a failure. Like the verification of the
-// tables, this is left for later in a large database, provided that the note of the manifest exists.
+// verifyRows reads all rows and compares them with their recorded Sum. If they agree, it removes the file that marks
+// the database as suspect.
 func (db *DB) verifyRows() error {
+	// A large database (db.unverified) skips this if the note of the manifest exists, because Open then notices a lost
+	// file without reading the rows.
 	_, err := os.Stat(filepath.Join(db.dir, noteName))
 	canWait := db.unverified && err == nil
 	if db.ro || canWait {

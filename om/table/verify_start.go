@@ -19,9 +19,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/uncached"
 )
 
-// VerifyStart reads the files that only Open needs. It returns an error if an Open after a crash would refuse them,
-// or if they cannot be read. The database works on. A change that badger makes meanwhile can cause an error too, so
-// only one that repeats is damage.
+// VerifyStart checks, while the database is running, that it could be opened again after a crash. It reads the files
+// that only Open needs, and an error does not make the database fail. A change that badger makes meanwhile can cause an
+// error too, so only one that repeats is damage.
 func (db *DB) VerifyStart() error {
 	db.barrier.Lock()
 	defer db.barrier.Unlock()
@@ -37,6 +37,7 @@ func (db *DB) VerifyStart() error {
 	if err == nil && stored.index < durable.index {
 		err = fmt.Errorf("the checkpoint in %s is at entry %d instead of %d", db.dir, stored.index, durable.index)
 	}
+	// Drop the files from the page cache, so that the reads below see what the disk has.
 	uncached.Evict(filepath.Join(db.dir, manifestName))
 	uncached.Evict(filepath.Join(db.dir, badger.KeyRegistryFileName))
 	_, manifestErr := readManifest(db.dir, Options{})
@@ -45,7 +46,8 @@ func (db *DB) VerifyStart() error {
 	if err := cmp.Or(err, checkManifest(db.dir), manifestErr, registryErr, logsErr); err != nil {
 		return err
 	}
-	return db.repairManifest() // it may have been replaced by a copy
+	// Even an intact manifest may be a copy that has replaced the file to which badger writes.
+	return db.repairManifest()
 }
 
 // logHeaderSize is the size of the header of badger's logs. Without encryption, its first eight bytes are zero.
@@ -61,7 +63,8 @@ func (db *DB) verifyLogs(index uint64) error {
 	for _, e := range entries {
 		var limit int64 // bytes to read
 		switch filepath.Ext(e.Name()) {
-		case ".vlog": // no row is large enough for the value log
+		case ".vlog":
+			// No row is large enough for the value log, so only its header matters.
 			limit = logHeaderSize
 		case ".mem":
 			limit = math.MaxInt64
@@ -74,6 +77,7 @@ func (db *DB) verifyLogs(index uint64) error {
 			return err
 		case len(log) < logHeaderSize: // the log is gone, or has no header yet
 		case binary.BigEndian.Uint64(log) != 0:
+			// Without encryption, the first eight bytes of the header are zero.
 			return fmt.Errorf("%s in %s has a bad header", e.Name(), db.dir)
 		default:
 			reached = max(reached, lastCommit(log[logHeaderSize:]))
@@ -113,9 +117,10 @@ func lastCommit(log []byte) (index uint64) {
 		if !isComplete || crc32c.Sum(log[:end]) != binary.BigEndian.Uint32(log[end:]) {
 			return index
 		}
-		if key := log[at:][:keyLength]; bytes.Equal(y.ParseKey(key), prefixApplied) {
+		if key := log[at:][:keyLength]; bytes.Equal(y.ParseKey(key), appliedRowKey) {
 			pending = y.ParseTs(key)
 		}
+		// A record without this flag ends the transaction.
 		if log[0]&inTransaction == 0 {
 			index = max(index, pending)
 		}

@@ -87,7 +87,7 @@ func storeRows(db *badger.DB, rows map[string][]byte, index uint64) error {
 		}
 		return err
 	}
-	last := string(prefixApplied)
+	last := string(appliedRowKey)
 	for key, value := range rows {
 		if key == last {
 			continue

@@ -67,7 +67,8 @@ func New(tasks []*Task, leading func() (uint64, bool), log zerolog.Logger, regis
 	return r
 }
 
-// Run looks for due tasks at an interval, until ctx ends.
+// Run looks for due tasks at an interval, until ctx ends. The tasks of one lane take turns, and the lanes run in
+// parallel.
 func (r *Runner) Run(ctx context.Context, interval time.Duration) {
 	lanes := map[string][]*Task{}
 	for _, t := range r.tasks {
@@ -91,6 +92,7 @@ func (r *Runner) round(ctx context.Context, lane []*Task) (more bool) {
 	for _, t := range lane {
 		term, leads := r.leading()
 		if !leads {
+			// Only a leader has an unfinished run that could become late.
 			t.since.Store(0)
 		} else if t.isDue(term) {
 			t.term = term
@@ -116,6 +118,7 @@ func (r *Runner) batch(ctx context.Context, t *Task) bool {
 		defer cancel()
 	}
 	t.last = time.Now()
+	// t.since is when the unfinished run began, from which the backlog is measured. Only a run's first batch sets it.
 	t.since.CompareAndSwap(0, t.last.UnixNano())
 	more, err := t.Batch(ctx)
 	switch {
@@ -123,7 +126,8 @@ func (r *Runner) batch(ctx context.Context, t *Task) bool {
 		t.next = t.last
 		t.since.Store(0)
 	case err != nil:
-		// A long run that keeps failing at its end must not take all of om's time.
+		// Retry after ten times the duration of the batch, so that a long batch that keeps failing does not take all of
+		// om's time. Wait at least retryAfter, but no longer than the task's interval.
 		t.next = t.last.Add(min(t.Every, max(retryAfter, 10*time.Since(t.last))))
 		if !errors.Is(ctx.Err(), context.Canceled) {
 			r.log.Warn().Err(err).Str("task", t.Name).Msg("background task failed, will retry")
@@ -138,6 +142,8 @@ func (r *Runner) batch(ctx context.Context, t *Task) bool {
 	return false
 }
 
+// backlog returns how long a task's work has been waiting: since its unfinished run began, or since its oldest item
+// became due, whichever is longer. It is 0 on an om that does not lead.
 func (r *Runner) backlog(t *Task) (age time.Duration) {
 	if _, leads := r.leading(); !leads {
 		return 0
@@ -155,7 +161,9 @@ func (r *Runner) backlog(t *Task) (age time.Duration) {
 func (r *Runner) Late() (late []string) {
 	for _, t := range r.tasks {
 		limit := lateAfter
-		if t.Long || t.Oldest != nil { // a download can keep a deleted block for a day
+		// Long tasks get a further day. So do tasks that report their oldest item, because an item can rightly wait
+		// that long: a download can keep a deleted block for a day.
+		if t.Long || t.Oldest != nil {
 			limit += 24 * time.Hour
 		}
 		if age := r.backlog(t); age > limit {

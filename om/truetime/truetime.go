@@ -99,8 +99,11 @@ func New(cfg Config) *Clock {
 		start := time.Now()
 		cfg.Elapsed = func() time.Duration { return time.Since(start) }
 	}
+	// A negative jumped means that no jump is being watched.
 	c := &Clock{cfg: cfg, others: map[string]*other{}, settled: startup, jumped: -1}
 	own, _ := c.own()
+	// Until Passed is called, the log sets no limit on the earliest time. With peers, nothing expires until one
+	// answers.
 	c.view.Store(&view{past: certain, steady: own, starting: true, blind: cfg.Peers})
 	return c
 }
@@ -111,11 +114,12 @@ func (c *Clock) own() (origin int64, elapsed time.Duration) {
 	return c.cfg.Wall().UnixNano() - int64(elapsed), elapsed
 }
 
-// Now returns the best estimate of the time, and an interval that contains the true time. It computes with the origins
-// of the clocks (see Clock), and converts them to times at the end.
+// Now returns the best estimate of the time, and an interval that contains the true time. It computes with origins:
+// what each clock showed when the monotonic clock was at zero. At the end, it adds the monotonic time again.
 func (c *Clock) Now() Reading {
 	v := c.view.Load()
 	own, elapsed := c.own()
+	// An even number of clocks has two medians.
 	low, high := median(v.others, own)
 	date := own
 	if majority := clamp(own, low, high); c.differ(own, majority) { // most clocks overrule this machine's
@@ -124,6 +128,8 @@ func (c *Clock) Now() Reading {
 	if v.starting && len(v.others) > 0 { // not all clocks have been heard, so even the slowest may be right
 		low = min(low, v.others[0])
 	}
+	// The interval also covers the time without an unexplained jump (v.steady), and the time that follows from the log
+	// while the clock is not confirmed after a start (v.past).
 	earliest := min(date, low, v.steady, v.past)
 	latest := max(date, high, v.steady)
 	// Differences of up to MaxOffset are ignored.
@@ -141,13 +147,15 @@ func (c *Clock) Now() Reading {
 	return r
 }
 
-// Passed sets a time that is certainly over, such as that of the last change, in Unix nanoseconds; 0: there
-// is none. The first call must come before anything is deleted. Later ones can only confirm more.
+// Passed tells the clock a time that is certainly over, such as that of the last change, in Unix nanoseconds; 0: there
+// is none. After a start, Reading.Earliest continues from that time until the machine's clock is confirmed. The first
+// call must come before anything is deleted. Later calls can only move that limit forward.
 func (c *Clock) Passed(unixNano int64) {
 	own, elapsed := c.own()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	v := *c.view.Load()
+	// Like own, past is an origin: a time minus the monotonic clock.
 	past := unixNano - int64(elapsed)
 	first := !c.resumed
 	c.resumed = true
@@ -179,6 +187,7 @@ func (c *Clock) Alone() bool {
 		return false
 	}
 	c.answered = true
+	// The startup time begins anew, in which the other clocks are heard and any time that they agree on is accepted.
 	c.settled = c.cfg.Elapsed() + startup
 	return true
 }
@@ -200,6 +209,7 @@ func (c *Clock) Heard(id string, unixNano int64, elsewhere bool) {
 	if len(o.origins) == samples {
 		o.origins = o.origins[1:]
 	}
+	// The sample is kept as an origin, the time minus the monotonic clock, which stays constant for a correct clock.
 	o.origins = append(o.origins, unixNano-int64(elapsed))
 	o.heard = elapsed
 	o.elsewhere = elsewhere
@@ -216,6 +226,8 @@ func (c *Clock) Offset(id string) time.Duration {
 	if o == nil {
 		return 0
 	}
+	// An origin plus the monotonic time is what that clock shows now. A delayed report makes a clock look slow, so the
+	// largest sample counts.
 	there := time.Unix(0, slices.Max(o.origins)+int64(elapsed))
 	if d := there.Sub(date); d.Abs() > c.cfg.MaxOffset {
 		return d
@@ -223,7 +235,8 @@ func (c *Clock) Offset(id string) time.Duration {
 	return 0
 }
 
-// Check compares the clocks. It must be called about once a second.
+// Check compares the clocks, publishes the result for Now, and returns what is wrong. It must be called about once a
+// second. All clocks are compared as origins: what they showed when the monotonic clock was at zero.
 func (c *Clock) Check() Status {
 	own, elapsed := c.own()
 	c.mu.Lock()
@@ -235,16 +248,19 @@ func (c *Clock) Check() Status {
 			delete(c.others, id)
 			continue
 		}
+		// A delayed report makes a clock look slow, so the largest sample counts.
 		v.others = append(v.others, slices.Max(o.origins))
 	}
 	slices.Sort(v.others)
 	low, high := median(v.others, own)
-	// If the median has moved away from the steady time, the clocks have jumped together.
+	// v.steady is what the clocks have agreed on so far. If the median has moved away from it, they have jumped
+	// together, which is accepted only after a wait.
 	agreed := clamp(v.steady, low, high)
 	if c.accept(time.Duration(agreed-v.steady), elapsed, v.starting && len(v.others) > 0) {
 		v.steady = agreed
 	}
 	date := clamp(own, low, high)
+	// After a start, the earliest possible time lags behind the date until the date is confirmed.
 	v.past = c.confirm(v.past, date, elapsed)
 	c.view.Store(v)
 	s := Status{Others: len(v.others), Blind: v.blind}
@@ -260,8 +276,9 @@ func (c *Clock) Check() Status {
 	return s
 }
 
-// confirm returns the next value of view.past. The clock of another machine confirms the date at once, or
-// contradicts it. Otherwise the limit catches up.
+// confirm advances past, the limit on the earliest possible time after a start, and returns certain once the date can
+// be trusted. A clock on another machine confirms the date at once, or stops the limit by contradicting it. Without
+// such a clock, the limit gains catchUp hours in each hour until it reaches the date.
 func (c *Clock) confirm(past, date int64, elapsed time.Duration) int64 {
 	// Only the time since the last check counts, and none of the quiet period after the start.
 	step := catchUp * max(0, elapsed-max(c.checked, quiet))
@@ -285,10 +302,11 @@ func (c *Clock) confirm(past, date int64, elapsed time.Duration) int64 {
 	return past
 }
 
-// accept reports whether the time that the clocks agree on may replace the steady one. jump is the
-// difference between the two. A jump forward is accepted when it has lasted for as long as it is large,
-// so that nothing expires early.
+// accept reports whether a jump of all clocks may be taken for the true time. elapsed is the monotonic time. A jump
+// forward is accepted when it has lasted for as long as it is large, so that nothing expires early. A jump back waits
+// for at most backwardWait.
 func (c *Clock) accept(jump, elapsed time.Duration, starting bool) bool {
+	// c.jumped is when the pending jump was first seen, or -1 if none is pending.
 	if starting || jump.Abs() <= c.cfg.MaxOffset {
 		c.jumped = -1
 		return true

@@ -28,10 +28,12 @@ func (p *planner) summarizeVersions() (s storedVersions) {
 		if p.isUndone(v) && p.IsCopy(orderOf(v)) {
 			s.copies = append(s.copies, orderOf(v))
 		} else {
+			// The versions come newest first, so the survivor is the newest one that stays.
 			s.survivor = cmp.Or(s.survivor, v)
 			s.relabelled = s.relabelled || p.isRelabelled(v)
 		}
 	}
+	// The copies are removed oldest first.
 	slices.Reverse(s.copies)
 	return s
 }
@@ -42,7 +44,7 @@ func (p *planner) isUndone(v *ompb.KeyInfo) bool {
 		return false
 	}
 	selectsAll := p.By == "" && !p.Incomplete
-	selected := selectsAll || p.names(v.Author())
+	selected := selectsAll || p.isLimitedTo(v.Author())
 	inPeriod := p.At < v.Generation && v.Generation <= min(p.Until, p.Began)
 	return selected && inPeriod
 }
@@ -66,11 +68,13 @@ func (p *planner) regainsID(past *ompb.KeyInfo) bool {
 	if p.WithOrder(orderOf(past)).GetFormerId() != id {
 		return false
 	}
+	// The id is free already, or belongs to a copy from another store that this undo removes.
 	return p.WithID(id) == nil || p.isImpersonated(past)
 }
 
-// removalReplaces reports whether removing the copies makes the step for the current version unnecessary. This matters
-// if the newest copy is dated in the future: a version placed above that copy would hide copies that arrive later.
+// removalReplaces reports whether the step for the current version can be left out, because removing the copies from
+// another store uncovers the right version anyway. That is preferred only if the newest copy is dated in the future: a
+// new version would have to be ordered above that date, and would hide copies that arrive later.
 func (p *planner) removalReplaces(step *ompb.UndoStep) bool {
 	if len(p.stored.copies) == 0 || p.TargetKeepsVersions() {
 		return false
@@ -85,19 +89,22 @@ func (p *planner) removalReplaces(step *ompb.UndoStep) bool {
 	case next != nil && next.Generation >= p.firstChange: // a later write may stay on top if it is another user's
 		return !p.selects(next.Author())
 	case step.Restore.Delete:
+		// The key should end up deleted.
 		return next == nil || next.DeleteMarker
 	default:
 		return next.SameObject(step.Version)
 	}
 }
 
-// removeCopies yields the steps that remove the copies. current is the step for the current version, or nil. A copy
-// that should end up as the newest version is kept if it is an object, and is replaced if it is a delete marker.
+// removeCopies yields the steps that remove the copies from another store, the oldest first. current is the step for
+// the current version, or nil. A copy that should end up as the newest version is kept if it is an object. If it is a
+// delete marker, its step lacks Noncurrent, and so replaces it with a new marker.
 func (p *planner) removeCopies(current *ompb.UndoStep, from Cursor) iter.Seq2[Cursor, *ompb.UndoStep] {
 	return func(yield func(Cursor, *ompb.UndoStep) bool) {
 		var newest *ompb.KeyInfo // after the undo
 		switch {
-		case len(p.stored.copies) == 0 || from.Erased != (Position{}): // or an earlier page had all copies
+		case len(p.stored.copies) == 0 || from.Erased != (Position{}):
+			// There are no copies, or the cursor is already at the erased versions, which come after the copies.
 			return
 		case current == nil:
 			newest = p.Newest()

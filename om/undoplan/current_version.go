@@ -13,8 +13,10 @@ func (p *planner) stepForCurrent() *ompb.UndoStep {
 	case !p.hasChanged():
 		return nil
 	case p.Purpose != BringBack && p.Purpose != MakeExact:
+		// The two remaining purposes restore the objects of a deleted bucket.
 		return p.refill()
 	case p.hasChangedAfterPeriod():
+		// A change after the undo's period stays. Warn only if the undo would otherwise have done something.
 		if p.wouldChange() {
 			p.warn(undowarning.KeepsLater)
 		}
@@ -27,31 +29,34 @@ func (p *planner) stepForCurrent() *ompb.UndoStep {
 
 // wouldChange reports whether the key would get other content if it had not changed after the period.
 func (p *planner) wouldChange() bool {
-	want := p.periodAt(p.to)
+	want := p.periodAt(p.toIndex)
 	if want.Version == nil {
 		return p.Purpose == MakeExact && p.Current != nil
 	}
 	_, staysAway := p.removedWorkFile(want.Removal, want.Version)
-	return !staysAway && p.returnTo(want, p.to) != nil
+	return !staysAway && p.returnTo(want, p.toIndex) != nil
 }
 
 // bringBack restores the version that the key had. A key that was created later and is deleted gets its last version.
 func (p *planner) bringBack() *ompb.UndoStep {
 	// If the key was a file that a mount had opened but not yet filled, the undo returns to the filled file.
-	if empty := p.periodAt(p.to); empty.isUnfilled() && !p.ToSnapshot {
-		if p.periodAfter(empty.End.Index).Version.GetSize() > 0 { // pyarrow writes its folder markers several times
+	if empty := p.periodAt(p.toIndex); empty.isUnfilledNewFile() && !p.ToSnapshot {
+		// Warn only if content has followed. pyarrow, for example, overwrites its empty folder markers with empty ones.
+		if p.periodAfter(empty.End.Index).Version.GetSize() > 0 {
 			p.warn(undowarning.Filled)
 		}
-		p.to = empty.End.Index
+		p.toIndex = empty.End.Index
 	}
-	switch want := p.periodAt(p.to); {
-	case want.Version.SameVersion(p.Current) && !p.hiddenAtTarget(p.to): // the key has the version; appends stay
+	switch want := p.periodAt(p.toIndex); {
+	case want.Version.SameVersion(p.Current) && !p.hiddenAtTarget(p.toIndex): // the key has the version; appends stay
 	case want.Version != nil:
-		return p.returnTo(want, p.to)
+		return p.returnTo(want, p.toIndex)
 	case p.Current == nil:
 		return p.returnTo(p.lastUpload(p.Until), present)
 	default: // the key is new, and has no earlier content to return to
-		if replaced := p.periodAt(p.Current.CurrentSince - 1); replaced.Version != nil && !replaced.isUnfilled() {
+		// Warn if the new key was also overwritten, because that overwrite is not undone.
+		replaced := p.periodAt(p.Current.CurrentSince - 1)
+		if replaced.Version != nil && !replaced.isUnfilledNewFile() {
 			p.warn(undowarning.Newer)
 		}
 	}
@@ -61,14 +66,16 @@ func (p *planner) bringBack() *ompb.UndoStep {
 // makeExact restores the content that the key had, or deletes the key if it is known to be new.
 func (p *planner) makeExact() *ompb.UndoStep {
 	cur := p.Current
-	switch want := p.periodAt(p.to); {
+	switch want := p.periodAt(p.toIndex); {
 	case want.Version != nil:
-		return p.returnTo(want, p.to)
+		return p.returnTo(want, p.toIndex)
 	case cur == nil:
 		return nil
-	case p.Incomplete && p.By == "": // the key may have had a version that is gone
+	case p.Incomplete && p.By == "":
+		// The history has lost versions, so the key may only look new. It is not deleted.
 		return nil
-	case p.Incomplete && cur.WrittenIndex <= p.to: // cur is a rename or a copy, and its source may be gone
+	case p.Incomplete && cur.WrittenIndex <= p.toIndex:
+		// The key is new but its content is old, so cur comes from a rename, whose source the history may have lost.
 		// So the object stays, and loses only what the user has appended.
 		if index, _ := p.appendAfter(Period{Version: cur}, p.At, p.By); index != 0 {
 			return p.returnTo(Period{Version: cur}, index-1)
@@ -83,10 +90,12 @@ func (p *planner) makeExact() *ompb.UndoStep {
 
 // refill restores a key of a deleted bucket, unless the present bucket has an object of its own there.
 func (p *planner) refill() *ompb.UndoStep {
+	// Refill returns to the point in time. The other purpose, RefillLast, gives a missing key its last version.
 	if p.Purpose == Refill && p.isMissingOrRefilled() {
 		return p.bringBack()
 	}
 	if cur := p.Current; cur != nil {
+		// No warning is needed if the object is one of the deleted bucket, which an earlier refill has restored.
 		if p.DeletedID != 0 && !p.isFirstOrLastUpload(cur) {
 			p.warn(undowarning.Taken)
 		}
@@ -96,6 +105,7 @@ func (p *planner) refill() *ompb.UndoStep {
 	if step == nil {
 		return nil
 	}
+	// If one user has deleted the key and another the bucket, the key may have been deleted on purpose.
 	if p.DeletedBy != "" && step.RemovedBy != p.DeletedBy {
 		p.warn(undowarning.DeletedByOther)
 	}
@@ -118,22 +128,25 @@ func (p *planner) isMissingOrRefilled() bool {
 	return slices.ContainsFunc(p.Removed, isSource)
 }
 
-// lastUpload returns the last period of a deleted key up to a raft index. The period has no version if the key was
-// deleted by an administrator's undo or by a user other than Undo.By. An old version is skipped if it became current
-// only because newer versions were deleted.
+// lastUpload returns the period of the last object that a deleted key had up to a raft index. The result is empty if
+// the key should stay deleted.
 func (p *planner) lastUpload(until uint64) Period {
 	for _, end := range slices.Backward(p.Removed) {
 		period := p.Period(end)
-		if period.isEmpty() || end.Index > until {
+		if period.wasNeverCurrent() || end.Index > until {
 			continue
 		}
 		r := period.Removal
+		// Among the removals by undos, only an administrator's are unlisted.
 		byAdminUndo := r.GetByUndo() && r.GetUnlisted()
 		staysDeleted := byAdminUndo && p.Purpose == BringBack
+		// The key also stays deleted if the undo does not cover the user who has deleted it.
 		if staysDeleted || !p.selects(r.GetUser()) {
 			return Period{}
 		}
 		v := period.Version
+		// A wipe that deletes the newest version first makes each older one current in turn. Those are not the last
+		// upload, unless one was current at the undo's point in time already.
 		wasUncovered := !v.ByUndo && v.CurrentSince != v.AddedIndex
 		if !wasUncovered || v.CurrentSince <= p.Existed {
 			return period
@@ -142,12 +155,15 @@ func (p *planner) lastUpload(until uint64) Period {
 	return Period{}
 }
 
-// returnTo is like restoreStep, but returns nil if the period has no version, or if the key has that content.
+// returnTo returns the step that gives the key the content that a period's version had at a raft index. It returns nil
+// if the period has no version, or if the key has that content already.
 func (p *planner) returnTo(period Period, index uint64) *ompb.UndoStep {
 	if period.Version == nil {
 		return nil
 	}
 	step := p.restoreStep(period, index)
+	// Even with the right content here, a target of replication may still show a version that was removed. Only a new
+	// version corrects that target.
 	if step.Version.SameObject(p.Current) && !p.hiddenAtTarget(index) {
 		return nil
 	}
@@ -173,6 +189,7 @@ func (p *planner) restoreStep(period Period, index uint64) *ompb.UndoStep {
 		return step
 	}
 	// A version that is still current has no removal, so the step names the first append that it cuts off.
+	// The user "" selects the appends of all users.
 	if first, user := p.appendAfter(period, index, ""); first != 0 && period.Removal == nil {
 		step.RemovedNs = period.Version.ModifiedNs
 		step.RemovedBy = user

@@ -13,13 +13,15 @@ import (
 // current is the step for the current version, or nil.
 func (p *planner) putBackErased(current *ompb.UndoStep, from Cursor) iter.Seq2[Cursor, *ompb.UndoStep] {
 	return func(yield func(Cursor, *ompb.UndoStep) bool) {
-		planned := map[uint64]bool{} // by serial
+		// A version can be in the history several times, but returns only once. planned has the serials of those that
+		// an earlier step puts back.
+		planned := map[uint64]bool{}
 		if current != nil {
 			planned[current.Version.Serial] = p.putsBack(current)
 		}
 		for _, end := range p.removedFrom(from.Erased) {
 			period := p.Period(end)
-			returns := p.returns(period)
+			returns := p.mustPutBack(period)
 			if planned[period.Version.Serial] {
 				continue
 			}
@@ -47,15 +49,17 @@ func (p *planner) putsBack(current *ompb.UndoStep) bool {
 	return !p.regainsID(current.Version)
 }
 
-// fallback returns what puts an erased version back if a client's write makes the step for the current version fail,
-// or nil.
+// fallback returns the step to try if the step for the current version fails, because a client has written the key
+// meanwhile. If that version was erased, it then still returns, as a noncurrent one. The result is nil if no such step
+// is needed.
 func (p *planner) fallback(current *ompb.UndoStep) *ompb.KeyToRestore {
 	for _, end := range slices.Backward(p.Removed) {
 		period := p.Period(end)
 		if !period.Version.SameVersion(current.Version) {
 			continue
 		}
-		if p.returns(period) && p.putsBack(current) {
+		// If the step for the current version does not put the version itself back, a later step does so anyway.
+		if p.mustPutBack(period) && p.putsBack(current) {
 			restore := p.restoreStep(period, present).Restore
 			restore.Noncurrent = true
 			return restore
@@ -64,8 +68,9 @@ func (p *planner) fallback(current *ompb.UndoStep) *ompb.KeyToRestore {
 	return nil
 }
 
-// withLongestCopy makes a step name the longest copy of its version. The history can have several copies of a null
-// version, which differ in their appends, and only one of the copies can be restored.
+// withLongestCopy points a step to the longest copy of its version in the history, so that no appended bytes are lost.
+// Only one copy of a version can be restored. Copies differ only for a null version, because appends are possible only
+// before versioning is enabled.
 func (p *planner) withLongestCopy(step *ompb.UndoStep) *ompb.UndoStep {
 	r := step.Restore
 	v := step.Version
@@ -81,19 +86,22 @@ func (p *planner) withLongestCopy(step *ompb.UndoStep) *ompb.UndoStep {
 			r.RemovedIndex = end.Index
 			r.RemovedOrdinal = end.Ordinal
 			size = other.Size
-			r.AtIndex = cmp.Or(r.AtIndex, v.Generation) // the current content still ends where v did
+			// The content that becomes current must still end where v did, so the step cuts it at v's last append.
+			r.AtIndex = cmp.Or(r.AtIndex, v.Generation)
 		}
 	}
 	return step
 }
 
-// returns reports whether the undo must restore a past version to its key, or give the version its lost id back.
-func (p *planner) returns(period Period) bool {
+// mustPutBack reports whether the undo must restore a past version to its key, or give the version its lost id back.
+func (p *planner) mustPutBack(period Period) bool {
 	v := period.Version
+	// A delete marker that somebody else has erased counts too, if the objects that it hid are coming back.
 	selected := p.isSelectedErasure(period) || p.isLeftoverMarker(period)
-	if !selected || !p.isOwed(v) {
+	if !selected || !p.belongsToRestoredState(v) {
 		return false
 	}
+	// No marker may hide an object that must stay visible, and no outdated version may become current.
 	if p.wouldHide(v) || p.wouldSurface(v) {
 		return false
 	}
@@ -107,13 +115,13 @@ func (p *planner) isSelectedErasure(period Period) bool {
 	return erasedInPeriod && p.selects(period.Removal.User)
 }
 
-// findFirstErased returns the raft index at which the selected changes first deleted, by its id, an object that the key
-// should have again (see isOwed). It returns present if they never did.
+// findFirstErased returns the raft index at which the changes to undo first deleted, by its id, an object that the key
+// should have again. It returns present if they never did.
 func (p *planner) findFirstErased() uint64 {
 	for _, end := range p.Removed {
 		period := p.Period(end)
 		erasesObject := p.isSelectedErasure(period) && !period.Version.DeleteMarker
-		if erasesObject && p.isOwed(period.Version) {
+		if erasesObject && p.belongsToRestoredState(period.Version) {
 			return end.Index
 		}
 	}
@@ -130,8 +138,8 @@ func (p *planner) isLeftoverMarker(period Period) bool {
 	return period.End.Index >= p.firstErased() && p.periodAt(period.End.Index).Version == nil
 }
 
-// isOwed reports whether a version belongs to the state to which the key returns.
-func (p *planner) isOwed(v *ompb.KeyInfo) bool {
+// belongsToRestoredState reports whether a version belongs to the state to which the key returns.
+func (p *planner) belongsToRestoredState(v *ompb.KeyInfo) bool {
 	if v.AddedIndex <= p.Existed {
 		return true
 	}
@@ -164,16 +172,19 @@ func (p *planner) holdBackSuperseded() {
 	if !p.Versioned || len(p.Removed) == 0 {
 		return
 	}
+	// Versions below the newest stored one are harmless. Each harmless version that returns above it raises the
+	// ceiling.
 	ceiling := orderOf(p.Newest())
 	highest := ceiling // of the versions that would show outdated content
 	for _, end := range p.Removed {
 		period := p.Period(end)
 		v := period.Version
-		if !ceiling.older(orderOf(v)) || !p.returns(period) {
+		if !ceiling.older(orderOf(v)) || !p.mustPutBack(period) {
 			continue
 		}
 		showsNothingNew := v.DeleteMarker || v.SameObject(p.Current)
-		// A later write stays on top even if v is dated in the future.
+		// A lower serial means that v was written before the newest version, and sorts above it only because of a wrong
+		// date. That is harmless too, because the restore keeps the later write on top.
 		if showsNothingNew || v.Serial < p.Newest().GetSerial() {
 			ceiling = orderOf(v)
 		} else if highest.older(orderOf(v)) {
@@ -186,17 +197,20 @@ func (p *planner) holdBackSuperseded() {
 	}
 }
 
-// findVisible returns the object that no returning delete marker may hide, or nil: the one that the key had when the
-// undo began, or else the last upload that the undo brings back. Only an exact undo to a complete state hides objects.
+// findVisible returns the object that must stay visible, or nil. The undo puts back no delete marker that would hide
+// this object.
 func (p *planner) findVisible() *ompb.KeyInfo {
 	switch {
 	case p.Purpose == MakeExact && !p.Incomplete:
+		// An exact undo to a complete state may hide anything.
 		return nil
 	case p.Current != nil && p.Current.CurrentSince <= p.Began:
+		// The key had this object when the undo began.
 		return p.Current
 	case p.Purpose != BringBack || !p.hasChanged():
 		return nil
-	case p.periodAt(p.to).Version == nil: // the key was created after the undo's point in time
+	case p.periodAt(p.toIndex).Version == nil:
+		// The key was created after the undo's point in time, and then deleted. The undo brings back its last upload.
 		return p.lastUpload(min(p.Began, p.Until)).Version
 	}
 	return nil
@@ -212,10 +226,14 @@ func (p *planner) isUnsent(period Period) bool {
 	r := period.Removal
 	isDeletion := !r.GetOverwritten() && !r.GetRetagged()
 	deletedForGood := isDeletion && !p.Versioned
+	// A target must remove only what has left the bucket: a version that was deleted by its id (erased), or an object
+	// that was deleted without versioning.
 	gone := r.GetErased() || deletedForGood
+	// The removal of a version that replication has brought here is sent only if the undo covers the removing user.
 	ofOtherStore := v.Replicated && !p.selects(r.GetUser())
 	if !gone || ofOtherStore {
 		return false
 	}
+	// Were fewer targets told of the removal than the rules select now?
 	return r.GetSentTo() < p.TargetsOfRemoval(v)
 }

@@ -26,9 +26,11 @@ type event struct {
 func (p *planner) events(yield func(event) bool) {
 	next := Period{Version: p.Current} // the period that follows the one in the loop
 	erased := Period{}                 // the nearest later removal of a version that no state shows
+	// Each round yields the events of the following period, and then the removal that has ended this one.
 	for _, end := range slices.Backward(p.Removed) {
 		period := p.Period(end)
-		if period.isEmpty() {
+		// The erasure of a noncurrent version does not change what the key shows, and so is no event.
+		if period.wasNeverCurrent() {
 			erased = period
 			continue
 		}
@@ -37,6 +39,7 @@ func (p *planner) events(yield func(event) bool) {
 			period.Removal = erased.Removal // the entry that gave the version new tags has also removed it
 		}
 		r := period.Removal
+		// New tags can split the time of one version into two periods. That is neither a removal nor a write.
 		onlyRetagged := r.GetRetagged() && period.Version.SameVersion(next.Version)
 		events := p.eventsOf(next, onlyRetagged)
 		isReplaced := r.GetOverwritten() || r.GetErased()
@@ -65,7 +68,8 @@ func (p *planner) events(yield func(event) bool) {
 	}
 }
 
-// eventsOf returns the events before the end of a period, the latest first. retagged says that new tags began it.
+// eventsOf returns what happened during a period, the latest first: the first append to undo, and the write that made
+// the version current. retagged says that the period began only with new tags, which is no write.
 func (p *planner) eventsOf(period Period, retagged bool) (events []event) {
 	v := period.Version
 	if v == nil {
@@ -74,15 +78,18 @@ func (p *planner) eventsOf(period Period, retagged bool) (events []event) {
 	if index, user := p.firstAppend(period); index != 0 {
 		events = append(events, event{kind: appended, index: index, actor: user, period: period})
 	}
+	// A new copy is a version that has arrived from another store after the undo's point in time.
 	newCopy := v.Imported && v.Generation > p.At
+	// An undo that puts an erased version back raises its AddedIndex, but keeps its Generation.
 	wasPutBack := v.ByUndo && v.AddedIndex > v.Generation
 	if newCopy && wasPutBack { // the copy may never have been current before, so no other event names its author
 		events = append(events,
 			event{kind: written, index: v.CurrentSince, actor: v.Author(), byUndo: true, period: period})
 	}
 	if !retagged && v.CurrentSince > p.At {
-		// If an undo uncovers a copy that another user has imported, the copy counts as a change of its own.
-		copyOfOther := newCopy && !p.names(v.Author())
+		// A version is uncovered if it became current only after it was added, by the removal of newer ones. If an undo
+		// uncovers another user's new copy, that counts as an ordinary change, not as an undo.
+		copyOfOther := newCopy && !p.isLimitedTo(v.Author())
 		uncovered := copyOfOther && v.AddedIndex < v.CurrentSince
 		byUndo := v.ByUndo && !uncovered
 		events = append(events,
@@ -97,12 +104,12 @@ func (p *planner) firstAppend(period Period) (uint64, string) {
 }
 
 // findTarget finds the raft indexes of the first change to undo (p.firstChange), and of the state to which the key
-// returns (p.to).
+// returns (p.toIndex).
 func (p *planner) findTarget() {
-	p.to = p.Existed
+	p.toIndex = p.Existed
 	if p.By != "" {
 		p.findFirstChangeOfUser()
-		p.to = max(p.firstChange, p.Existed+1) - 1 // just before that change, but not before p.Existed
+		p.toIndex = max(p.firstChange, p.Existed+1) - 1 // just before that change, but not before p.Existed
 		return
 	}
 	switch first := p.periodAfter(p.At); {
@@ -119,18 +126,21 @@ func (p *planner) findTarget() {
 // hasChanged reports whether the current version has a change to undo.
 func (p *planner) hasChanged() bool { return p.firstChange != 0 && p.firstChange <= p.Until }
 
-// findFirstChangeOfUser walks backwards through the changes of Undo.By, and stops at a change by another user. Undos
-// and other users' appends do not stop the walk, because they would shield an attacker's writes.
+// findFirstChangeOfUser sets p.firstChange to the beginning of the last unbroken run of changes by Undo.By. It walks
+// backwards, and stops at a change by another user. Undos do not stop the walk, and other users' appends are no events,
+// because both would shield an attacker's writes.
 func (p *planner) findFirstChangeOfUser() {
 	for e := range p.events {
 		switch {
 		case e.index > p.Until:
 			continue
-		case p.names(e.actor):
+		case p.isLimitedTo(e.actor):
 			p.firstChange = min(cmp.Or(p.firstChange, present), e.index)
 		case e.byUndo:
 			continue
-		case p.wroteEvictedVersion(e): // the key returns to the last surviving version
+		case p.wroteEvictedVersion(e):
+			// The key should return to what this other user wrote, but that version was evicted. So the key goes back
+			// one change further, to the last version that survives.
 			p.firstChange = e.index
 			p.Incomplete = true
 			return

@@ -74,7 +74,7 @@ type Period struct {
 	Removal *ompb.Removal // nil: the period has not ended
 }
 
-func (p Period) isEmpty() bool { return p.Version.CurrentSince >= p.End.Index }
+func (p Period) wasNeverCurrent() bool { return p.Version.CurrentSince >= p.End.Index }
 
 // removedFrom returns the positions of the removals from a position on.
 func (k *Key) removedFrom(first Position) []Position {
@@ -85,17 +85,18 @@ func (k *Key) removedFrom(first Position) []Position {
 // periodAfter returns the first period that ended after a raft index, or the current period if there is none.
 func (k *Key) periodAfter(index uint64) Period {
 	for _, end := range k.removedFrom(Position{Index: index + 1}) {
-		if period := k.Period(end); !period.isEmpty() {
+		if period := k.Period(end); !period.wasNeverCurrent() {
 			return period
 		}
 	}
 	return Period{Version: k.Current}
 }
 
-// periodAt returns the period that covers a raft index, with a nil version if there is none. If the undo's target state
-// has expired, the result is the earliest surviving period, provided that it began by the oldest complete state.
+// periodAt returns the period of the version that was current at a raft index. It has no version if the key had none.
 func (p *planner) periodAt(index uint64) Period {
 	from := index
+	// p.Existed equals p.At, unless that state has expired; then it is the oldest complete state. The search still
+	// begins at p.At, to find the surviving version that is closest to the requested point in time.
 	if index == p.Existed {
 		from = p.At
 	}

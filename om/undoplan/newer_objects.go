@@ -10,6 +10,7 @@ import (
 // That includes a restored object which was written and deleted since then. current is the step for the current
 // version, or nil. The answer is the same before and after the undo has carried out its steps.
 func (p *planner) keepsNewer(current *ompb.UndoStep) bool {
+	// v is the version that the key shows after the undo, unless the step deletes it.
 	v := p.Current
 	if current != nil {
 		v = current.Version

@@ -18,17 +18,21 @@ func FillsNewFile(r *ompb.Removal, v *ompb.KeyInfo) bool {
 	return byItsWriter && time.Duration(r.TimeNs-v.WrittenNs) < time.Minute
 }
 
-func (p Period) isUnfilled() bool { return FillsNewFile(p.Removal, p.Version) }
+func (p Period) isUnfilledNewFile() bool { return FillsNewFile(p.Removal, p.Version) }
 
-// endOfLastWrite returns Undo.Until, or the end of a write to the key that was still going on then. Such a write has
-// several steps if it fills a new file, or if it rewrites the key within a second, which the history does not record.
+// endOfLastWrite returns the raft index at which the undo's period ends for this key. That is Undo.Until, unless a
+// write in several steps was going on then. The period is extended to its last step, which would otherwise count as a
+// later change.
 func (p *planner) endOfLastWrite() uint64 {
 	if p.Until == present {
 		return present
 	}
 	until := p.Until
+	// next has the version that was current at Until, or else the first one after it.
 	next := p.periodAfter(p.Until)
 	removedInPeriod := len(p.Removed) - len(p.removedFrom(Position{Index: until + 1}))
+	// First case: a client has overwritten the key several times within a second. The history lacks the versions in
+	// between, so next may begin after Until although it belongs to the same write.
 	if removedInPeriod > 0 && next.Version != nil {
 		last := p.Period(p.Removed[removedInPeriod-1]).Removal
 		overwrittenByClient := last.GetOverwritten() && !last.ByUndo
@@ -36,16 +40,18 @@ func (p *planner) endOfLastWrite() uint64 {
 			until = max(until, next.Version.CurrentSince)
 		}
 	}
+	// Second case: a mount has created an empty file in the period, and has filled it afterwards.
 	since := next.Version.GetCurrentSince()
 	openedInPeriod := p.At < since && since <= until
-	if openedInPeriod && next.isUnfilled() {
+	if openedInPeriod && next.isUnfilledNewFile() {
 		return next.End.Index
 	}
 	return until
 }
 
-// hasChangedAfterPeriod reports whether the key shows something else than at Undo.Until. Later changes that have been
-// undone therefore do not count, and several periods can be undone from the latest to the earliest.
+// hasChangedAfterPeriod reports whether the key now has other content than at the end of the undo's period, Undo.Until.
+// It compares content, so later changes that were undone do not count. Several periods can therefore be undone, from
+// the latest to the earliest.
 func (p *planner) hasChangedAfterPeriod() bool {
 	if p.Until == present {
 		return false
@@ -54,8 +60,9 @@ func (p *planner) hasChangedAfterPeriod() bool {
 	if then.Version == nil {
 		return p.Current != nil
 	}
-	appended, _ := p.appendAfter(then, p.Until, "")
-	return !p.Current.SameObject(then.Version) || appended != 0
+	const anyUser = ""
+	appendIndex, _ := p.appendAfter(then, p.Until, anyUser)
+	return !p.Current.SameObject(then.Version) || appendIndex != 0
 }
 
 // BeforeLastLoss returns the raft index before a key last lost its content to a user, or 0 if the history has no such
@@ -66,15 +73,18 @@ func BeforeLastLoss(key Key, user string) (index uint64) {
 		period := key.Period(end)
 		v := period.Version
 		r := period.Removal
+		// A version that became current later than it was added was uncovered by the removal of a newer one.
 		wasUncovered := !v.ByUndo && v.AddedIndex < v.CurrentSince
 		erasesUncovered := wasUncovered && r.GetErased()
 		switch {
-		case period.isEmpty(), period.isUnfilled(), r.GetRetagged(), !selection.selects(r.GetUser()):
+		case period.wasNeverCurrent(), period.isUnfilledNewFile(), r.GetRetagged(), !selection.selects(r.GetUser()):
 			continue // no content was lost, or not to this user
 		case r.GetByUndo() && key.Current != nil: // a repeated undo must not bring the damage back
 			continue
 		case erasesUncovered && key.lostVersionAt(v.CurrentSince):
-			index = end.Index - 1 // the erasure of a newer version has uncovered this one, so the loss began earlier
+			// Several versions were erased in a row, newest first. Keep searching for the first of these erasures, and
+			// use this one only if the history has no earlier one.
+			index = end.Index - 1
 		default:
 			return end.Index - 1
 		}

@@ -71,7 +71,7 @@ type planner struct {
 	Key
 	stored      storedVersions
 	firstChange uint64        // the raft index of the first change to undo; 0: there is none
-	to          uint64        // the raft index of the state to which the key returns
+	toIndex     uint64        // the raft index of the state to which the key returns
 	visible     *ompb.KeyInfo // see findVisible
 	firstErased func() uint64 // findFirstErased, which reads the whole past, only once and on demand
 	ceiling     *Order        // above which no erased version returns; nil: there is no limit
@@ -81,12 +81,14 @@ type planner struct {
 // Plan returns the warnings about a key, and its steps from a cursor on.
 func Plan(u Undo, key Key, from Cursor) Decision {
 	p := &planner{Undo: u, Key: key}
+	// First find the state to which the key returns, and the facts that the steps depend on.
 	p.Until = p.endOfLastWrite()
 	p.stored = p.summarizeVersions()
 	p.findTarget()
 	p.visible = p.findVisible()
 	p.firstErased = sync.OnceValue(p.findFirstErased)
 	current := p.stepForCurrent()
+	// The key keeps what it shows, so no outdated version may return above that.
 	if current == nil {
 		p.holdBackSuperseded()
 	}
@@ -107,17 +109,19 @@ func (p *planner) steps(current *ompb.UndoStep, from Cursor) iter.Seq2[Cursor, *
 		// Without versioning, the only further steps send the deletion of a key to the targets of replication.
 		staysDeleted := p.Current == nil && current == nil
 		mayHaveMore := p.Versioned || staysDeleted
-		hasVersions := mayHaveMore && p.DeletedID == 0 // a deleted bucket gives only current versions
+		hasFurtherSteps := mayHaveMore && p.DeletedID == 0 // a deleted bucket gives only current versions
+		// With any other cursor than the zero one, an earlier page had the step for the current version.
 		beginsWithCurrent := from == (Cursor{}) && current != nil
 		if beginsWithCurrent && !p.removalReplaces(current) {
-			if hasVersions {
+			if hasFurtherSteps {
+				// If a client's write makes the step fail, an erased version still returns as a noncurrent one.
 				current.Otherwise = p.fallback(current)
 			}
 			if !yield(Cursor{}, p.withLongestCopy(p.withConditions(current))) {
 				return
 			}
 		}
-		if !hasVersions {
+		if !hasFurtherSteps {
 			return
 		}
 		for cursor, step := range p.removeCopies(current, from) {
@@ -138,7 +142,7 @@ func (p *planner) withConditions(step *ompb.UndoStep) *ompb.UndoStep {
 }
 
 // selects reports whether the changes of a user are to be undone.
-func (u *Undo) selects(user string) bool { return u.By == "" || u.names(user) }
+func (u *Undo) selects(user string) bool { return u.By == "" || u.isLimitedTo(user) }
 
-// names reports whether the undo is limited to the changes of this user.
-func (u *Undo) names(user string) bool { return u.By == ompb.UserName(user) }
+// isLimitedTo reports whether the undo is limited to the changes of this user.
+func (u *Undo) isLimitedTo(user string) bool { return u.By == ompb.UserName(user) }

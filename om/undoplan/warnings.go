@@ -10,23 +10,27 @@ import (
 
 func (p *planner) warn(kind undowarning.Kind) { p.warnings = append(p.warnings, kind) }
 
-// addWarnings names the changes that stay, whatever the purpose.
-// current is the step for the current version, or nil.
+// addWarnings adds the warnings that do not depend on how the steps were chosen. current is the step for the current
+// version, or nil.
 func (p *planner) addWarnings(current *ompb.UndoStep) {
 	if p.By != "" {
 		p.warnOfOtherUsers()
 	}
+	// An object that comes back, although the key had none at the point in time, may be a temporary file.
 	bringsBack := current != nil && p.Purpose == BringBack
-	if bringsBack && p.periodAt(p.to).Version == nil {
+	if bringsBack && p.periodAt(p.toIndex).Version == nil {
 		p.warn(undowarning.ShortLived)
 	}
+	// An object may end up visible only because its delete marker was erased.
 	if p.Versioned && p.endsUncovered(current) {
 		p.warn(undowarning.Uncovered)
 	}
+	// An undo for one user leaves out what lifecycle rules have deleted, although that user may have caused it.
 	skipsExpirations := !p.selects(ompb.LifecycleActor) && p.DeletedID == 0
 	if skipsExpirations && p.hasExpired() {
 		p.warn(undowarning.Expired)
 	}
+	// An undo reverts neither tags nor ACLs, so it warns if they have changed ("relabelled").
 	v := current.GetVersion()
 	if p.stored.relabelled || p.isRelabelled(v) {
 		p.warn(undowarning.Relabelled)
@@ -42,10 +46,13 @@ func (p *planner) warnOfOtherUsers() {
 	exactUntilNow := p.Purpose == MakeExact && p.Until == present
 	switch {
 	case p.DeletedID == 0 && p.wasChangedSince(p.At):
+		// What the user has removed stays away, because somebody else has changed the key afterwards.
 		p.warn(undowarning.ChangedSince)
 	case p.isShared():
+		// Both have changed the key, and it returns only to the other user's change.
 		p.warn(undowarning.Shared)
 	case exactUntilNow && p.wasLastChangedByOther():
+		// The last change stays, although the attacker may have made it under another name.
 		p.warn(undowarning.OfOthers)
 	}
 }
@@ -71,6 +78,7 @@ func IsPublicACL(acl *ompb.ACL) bool {
 // restoresUncovered reports whether a step restores an erased version that was current only because
 // Undo.By had erased its delete marker. A wipe that begins with the markers leaves such versions.
 func (p *planner) restoresUncovered(step *ompb.UndoStep) bool {
+	// A step without a RemovedIndex restores no past version.
 	if step.Restore.RemovedIndex == 0 || p.By == "" {
 		return false
 	}
@@ -79,7 +87,8 @@ func (p *planner) restoresUncovered(step *ompb.UndoStep) bool {
 	if !p.isSelectedErasure(period) {
 		return false
 	}
-	uncoveredByUser := v.AddedIndex < v.CurrentSince && p.names(v.MadeCurrentBy())
+	// A version that became current later than it was added was uncovered by the removal of something newer.
+	uncoveredByUser := v.AddedIndex < v.CurrentSince && p.isLimitedTo(v.MadeCurrentBy())
 	return uncoveredByUser && p.LostMarkerAt(v.CurrentSince)
 }
 
@@ -90,7 +99,7 @@ func (p *planner) staysUncovered() bool {
 		if !p.isSelectedErasure(period) || period.Removal.ByUndo {
 			return false
 		}
-		return p.isOwed(period.Version) && p.wouldHide(period.Version)
+		return p.belongsToRestoredState(period.Version) && p.wouldHide(period.Version)
 	})
 }
 
@@ -99,14 +108,13 @@ func (p *planner) staysUncovered() bool {
 func (p *planner) wasLastChangedByOther() bool {
 	for e := range p.events {
 		byClient := !e.byUndo && e.actor != ompb.LifecycleActor
-		return byClient && !p.names(e.actor) // the first event is the latest
+		return byClient && !p.isLimitedTo(e.actor) // the first event is the latest
 	}
 	return false
 }
 
-// wasChangedSince reports whether the first object that Undo.By has removed after a raft index stays away, because
-// another user has changed the key later in the period. If the key's latest undo has brought the object back, or the
-// one from Undo.At, then later changes are ordinary work. If an earlier undo has done so, the next removal decides.
+// wasChangedSince reports whether an object that Undo.By has removed stays away, because another user has changed the
+// key afterwards. It examines the user's first removal after a raft index.
 func (p *planner) wasChangedSince(after uint64) bool {
 	var first event   // the earliest selected removal
 	var undos []event // the latest first
@@ -121,7 +129,10 @@ func (p *planner) wasChangedSince(after uint64) bool {
 	if first.index == 0 || isUndoneNow {
 		return false
 	}
-	oldest := uint64(present) // when the oldest object that later undos have restored was written
+	// This undo does not reach that removal. That is harmless only if an earlier undo has brought the object back, or
+	// the one from Undo.At. Search for such an undo, from the latest backwards. oldest is the raft index at which the
+	// oldest object was written that the undos so far have restored.
+	oldest := uint64(present)
 	for i, e := range undos {
 		if e.index < first.index {
 			break
@@ -131,6 +142,8 @@ func (p *planner) wasChangedSince(after uint64) bool {
 			if oldest < e.index { // a later undo has reverted this one
 				return true
 			}
+			// What has followed the key's latest undo is ordinary work. After an earlier undo, the next removal
+			// decides.
 			isLatestUndo := i == 0
 			return !isLatestUndo && p.wasChangedSince(e.index)
 		}
@@ -142,12 +155,12 @@ func (p *planner) wasChangedSince(after uint64) bool {
 // isSelectedRemoval reports whether an event is a deletion or overwrite that the undo for Undo.By is meant to revert.
 func (p *planner) isSelectedRemoval(e event) bool {
 	isLoss := e.kind == removed && !e.byUndo
-	selected := p.names(e.actor) && e.index <= p.Until
+	selected := p.isLimitedTo(e.actor) && e.index <= p.Until
 	if !isLoss || !selected {
 		return false
 	}
 	_, staysAway := p.removedWorkFile(e.period.Removal, e.period.Version)
-	return !staysAway && !e.period.isUnfilled()
+	return !staysAway && !e.period.isUnfilledNewFile()
 }
 
 // isShared reports whether both Undo.By and another user have changed the key, which then keeps the other user's
@@ -163,11 +176,12 @@ func (p *planner) isShared() bool {
 		if e.byUndo || isRestored {
 			continue
 		}
-		if p.names(e.actor) {
+		if p.isLimitedTo(e.actor) {
 			ofUser = true
 		} else {
 			ofOther = true
 		}
+		// The events come latest first. Only a removal proves that the key existed before the changes of both users.
 		ofBoth := ofUser && ofOther
 		if ofBoth && e.kind == removed {
 			return true

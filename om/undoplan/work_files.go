@@ -79,25 +79,31 @@ func IsCleanup(r *ompb.Removal, v *ompb.KeyInfo) bool {
 	return byItsWriter && time.Duration(r.TimeNs-v.WrittenNs) < 24*time.Hour
 }
 
-// removedWorkFile returns the kind of the work file v, and whether it should stay away after its removal r. r may be
-// nil. What an undo has removed can always come back, because every undo must be reversible.
+// removedWorkFile returns which kind of work file v is, such as a lock file, and whether the undo should leave it
+// deleted. r is the removal of v, or nil.
 func (p *planner) removedWorkFile(r *ompb.Removal, v *ompb.KeyInfo) (kind workFile, staysAway bool) {
 	kind, found := findWorkFile(p.Name, v.GetSize())
 	switch {
 	case !found || r == nil:
 		return kind, false
 	case kind.corrupts:
+		// Such a file would damage the data of its program. It returns only if an undo has removed it, because every
+		// undo must be reversible.
 		return kind, !r.ByUndo
 	}
+	// A lock file stays away only if its own writer has cleaned it up.
 	return kind, IsCleanup(r, v)
 }
 
-// leavesOut returns the warning for a step, which may be nil, that would bring back a work file, or "". The file may
-// have existed at the undo's point in time, as restic's lock does during a prune.
+// leavesOut decides whether a step is dropped because it would bring back a work file, such as a lock. It returns the
+// warning for that, or "" if the step stays. step may be nil. A work file is left out even if it existed at the undo's
+// point in time, as restic's lock does during a prune.
 func (p *planner) leavesOut(step *ompb.UndoStep) undowarning.Kind {
+	// The user has asked for work files, or the step restores no past version.
 	if p.WorkFiles || step.GetRestore().GetRemovedIndex() == 0 {
 		return ""
 	}
+	// This is the removal that the step reverts.
 	r := p.periodAfter(step.Restore.RemovedIndex - 1).Removal
 	kind, staysAway := p.removedWorkFile(r, step.Version)
 	if !staysAway {

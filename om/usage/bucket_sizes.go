@@ -13,6 +13,7 @@ import (
 // parts of all unfinished uploads. ownBytes takes the shared bytes out of the size of a bucket's history.
 func BucketSizes(tx *table.Txn, ownBytes func(bucket, total uint64) uint64) (sizes []*ompb.BucketSpace) {
 	uploads := map[uint64]uint64{}
+	// The row key of an upload begins with the bucket id, and ends with the upload id.
 	for key := range table.Uploads.Scan(tx, nil, nil) {
 		for _, part := range table.Parts.Scan(tx, key[len(key)-table.UploadIDSize:], nil) {
 			uploads[binary.BigEndian.Uint64(key)] += part.Size
@@ -20,6 +21,7 @@ func BucketSizes(tx *table.Txn, ownBytes func(bucket, total uint64) uint64) (siz
 	}
 	for id, b := range state.AllBuckets(tx) {
 		history := table.Histories.Get(tx, table.U64(id))
+		// The usage includes the parts of unfinished uploads, which are reported separately.
 		used := state.BucketUsage(tx, b).Bytes
 		if used+history.GetBytes() > 0 {
 			sizes = append(sizes, &ompb.BucketSpace{

@@ -27,8 +27,9 @@ type Collector struct {
 	next    []byte   // the row key at which the search for larger buckets goes on
 }
 
-// buckets returns the buckets that have metrics, with their usage: the largest among those of the last call and the
-// next maxBuckets of the table. So no call reads all buckets, and yet the largest are found in the end.
+// buckets returns the buckets that get metrics of their own, with their usage. Reading all buckets would cost too much.
+// So each call compares the largest ones so far with the next maxBuckets rows of the table, and over several calls
+// finds the largest of all.
 func (c *Collector) buckets(tx *table.Txn) (list []*ompb.BucketInfo) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -49,11 +50,12 @@ func (c *Collector) buckets(tx *table.Txn) (list []*ompb.BucketInfo) {
 		}
 		add(b)
 	}
-	others := len(list)
+	scanned := len(list)
 	for _, key := range c.largest {
 		add(table.Buckets.Get(tx, key))
 	}
-	list = slices.Concat(list[others:], list[:others]) // of equally large buckets, those with metrics keep them
+	// Move the earlier winners to the front, so that the stable sort prefers them among equally large buckets.
+	list = slices.Concat(list[scanned:], list[:scanned])
 	slices.SortStableFunc(list, func(a, b *ompb.BucketInfo) int { return cmp.Compare(b.Usage.Bytes, a.Usage.Bytes) })
 	list = list[:min(len(list), maxBuckets)]
 	c.largest = nil

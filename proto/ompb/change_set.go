@@ -38,7 +38,8 @@ func (a *ChangeSet) Describe() string {
 	} else if a.Overwritten > 0 {
 		rest = " and overwrote " + humanize.Comma(int64(a.Overwritten))
 	}
-	if _, name := path.Split(a.Prefix); a.Objects() == 1 && name != "" { // delete markers can widen the prefix
+	// The prefix of a single object is its key, unless erased delete markers have widened the prefix to a folder.
+	if _, name := path.Split(a.Prefix); a.Objects() == 1 && name != "" {
 		return fmt.Sprintf("%s %s %s (%s)", user, verb, a.Prefix, size)
 	}
 	text := fmt.Sprintf("%s %s %s %s%s (%s)", user, verb, humanize.Comma(int64(n)),

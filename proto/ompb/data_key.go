@@ -21,6 +21,8 @@ func (v *KeyInfo) DataKey() *DataKey { return v.Encryption.dataKey() }
 // DataKey works like KeyInfo.DataKey.
 func (u *UploadInfo) DataKey() *DataKey { return u.Encryption.dataKey() }
 
+// dataKey returns the wrapped data key with the id of the encryption key that unwraps it, which is in Vault or with the
+// gateways. It returns nil without encryption, and if the client has the key.
 func (e *Encryption) dataKey() *DataKey {
 	var id string
 	switch {

@@ -32,12 +32,13 @@ func (v *KeyInfo) SetLocks(changes []*LockChange) {
 	}
 }
 
-// AddLockChange changes a lock of v, unless the change only repeats what the same access key has done last. Of the
-// changes before finalNs, which nobody can revert, only the last one of each lock stays.
+// AddLockChange appends a change of the retention or of the legal hold to v's list, and updates the locks. A change is
+// skipped if it only repeats what the same access key has done last.
 func (v *KeyInfo) AddLockChange(change *LockChange, finalNs int64) {
 	var kept []*LockChange
 	repeats := false
 	for _, old := range v.LockChanges {
+		// Nobody can revert a change from before finalNs, so the earlier changes of the same lock are no longer needed.
 		if old.By.GetTimeNs() < finalNs {
 			kept = slices.DeleteFunc(kept, old.isOfSameLock)
 		}

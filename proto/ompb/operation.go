@@ -17,6 +17,7 @@ func New(op proto.Message) *Request {
 	case *CommitKey:
 		return &Request{Op: &Request_CommitKey{op}}
 	}
+	// protobuf wraps each case of Request.Op in a struct with one field, as above. Build that struct by reflection.
 	wrapper, ok := wrappers()[reflect.TypeOf(op)]
 	if !ok {
 		panic(fmt.Sprintf("ompb: %T is not an operation", op))

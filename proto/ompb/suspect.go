@@ -38,7 +38,8 @@ func (s *Suspect) names(by *Author) bool {
 	case s.AccessKey != "" || by.AccessKey != "":
 		return s.AccessKey == by.AccessKey
 	case s.User == AnyWebIdentity:
-		return strings.Contains(by.User, " ") // between the provider and the subject
+		// The name of a web identity has a space between the provider and the subject, and user names have none.
+		return strings.Contains(by.User, " ")
 	}
 	return s.User == by.User
 }

@@ -13,7 +13,8 @@ type Ledger struct {
 	inSeries bool     // the latest change belongs to the last of those series
 }
 
-// Note takes the next change into account.
+// Note takes the next change of the value into account. Consecutive changes by suspects form a series, and l.earlier is
+// a stack with the value from before each series that nobody has reverted.
 func (l *Ledger) Note(before, after string, bySuspect bool) {
 	if bySuspect && !l.inSeries {
 		l.earlier = append(l.earlier, before)
@@ -28,6 +29,7 @@ func (l *Ledger) Note(before, after string, bySuspect bool) {
 		l.earlier = l.earlier[:first+i]
 		l.inSeries = false
 	}
+	// ChangedSince says that somebody else has changed the value after a suspect, as long as a series is not reverted.
 	hasOtherAuthor := l.ChangedSince || !bySuspect
 	l.ChangedSince = hasOtherAuthor && len(l.earlier) > 0
 }

@@ -32,7 +32,9 @@ type Setting struct {
 	importOrder int    // negative: before the objects; positive: after them; 0: not copied as a setting
 }
 
-// All returns the table, in the order of an undo. Versioning comes before the settings that need it.
+// All returns the table, in the order of an undo. Versioning comes before the settings that need it. An import copies
+// the settings by ascending importOrder: negative ones before the objects, positive ones after them, and those without
+// one not at all.
 func All() []Setting {
 	return []Setting{
 		{Name: "policy", Query: "policy", action: "BucketPolicy", ownDelete: true, Document: true, importOrder: -3},

@@ -111,6 +111,7 @@ const realDay = 24 * time.Hour
 
 // After returns the time this many days after t, rounded up to midnight UTC.
 func (c Calendar) After(t time.Time, days uint32) time.Time {
+	// Tests use shorter days, which have no midnight to round to.
 	if c.Day != 0 && c.Day != realDay {
 		mostDays := int64(math.MaxInt64 / c.Day) // more would overflow a Duration
 		return t.Add(time.Duration(min(int64(days), mostDays)) * c.Day)

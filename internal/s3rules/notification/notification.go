@@ -93,6 +93,7 @@ func Overlap(a, b *Rule) bool {
 	}
 	for _, x := range a.Events {
 		for _, y := range b.Events {
+			// Either event may be a group: "s3:ObjectCreated:*" covers "s3:ObjectCreated:Put".
 			if covers(x, strings.TrimSuffix(y, "*")) || covers(y, strings.TrimSuffix(x, "*")) {
 				return true
 			}

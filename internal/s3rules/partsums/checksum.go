@@ -30,6 +30,8 @@ type algorithm struct {
 	poly uint64           // reversed polynomial for full-object checksums; 0: not supported
 }
 
+// algorithmOf returns how to combine the checksums of an algorithm. Each has the size of a value in bytes, the hash for
+// composite checksums, and the CRC polynomial for full-object checksums. nil and 0 mean that the type is not supported.
 func algorithmOf(name string) (algorithm, bool) {
 	switch name {
 	case "CRC32":
@@ -58,6 +60,7 @@ func CheckAlgorithm(name, typ string) error {
 		return nil
 	}
 	a, ok := algorithmOf(name)
+	// A full-object checksum needs a CRC polynomial, and a composite one needs a hash function.
 	switch {
 	case !ok:
 		return ozerr.New(ozerr.InvalidRequest, "unknown checksum algorithm %q", name)
@@ -193,8 +196,8 @@ func integer(v []byte) (n uint64) {
 	return n
 }
 
-// Join returns the checksums of the concatenated parts. This is possible only for CRCs.
-// Others are left out.
+// Join returns the checksums of the concatenated parts, for the algorithms in sums; the values in sums are ignored.
+// Only CRCs can be combined, so the other algorithms are left out, and so are those that a part lacks.
 func Join(sums []*ompb.Checksum, parts ...*ompb.Part) (joined []*ompb.Checksum) {
 	infos := make([]*ompb.PartInfo, len(parts))
 	for i, p := range parts {
