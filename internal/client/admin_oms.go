@@ -52,6 +52,7 @@ const transferAttempts = 5
 func (c *Client) TransferLeadership(ctx context.Context, id string) error {
 	for range transferAttempts {
 		resp, err := c.submit(ctx, ompb.New(&ompb.ChangeGroup{Action: ompb.ChangeGroup_TRANSFER, Id: id}))
+		// A response names the om that has sent it. The request is repeated until that is the new leader.
 		done := id == "" || resp.GetGroup().GetId() == id
 		failed := err != nil && !namesNewLeader(err)
 		if done || failed {

@@ -55,6 +55,7 @@ type StopAnswer struct {
 // It reserves nothing. A name that om does not know is an InvalidArgument.
 func (c *Client) OKToStop(ctx context.Context, names ...string) (StopAnswer, error) {
 	a, err := c.checkStop(ctx, names)
+	// The gateways that would stop may be the only ones with some encryption key.
 	if a.GetOk() && len(a.StoppingGateways) > 0 {
 		a, err = c.checkStopWithKeys(ctx, names, a)
 	}
@@ -137,7 +138,8 @@ type KeyTrial struct {
 	RewrapFrom RewrapPosition
 }
 
-// AnnounceGateway tells om that a gateway takes requests. A later announcement must answer the returned trial.
+// AnnounceGateway tells om that a gateway takes requests. The returned trial may ask the gateway to try or to rewrap
+// some data keys. A later announcement must carry the results.
 func (c *Client) AnnounceGateway(ctx context.Context, a Announcement) (KeyTrial, error) {
 	op := &ompb.AnnounceGateway{Name: a.Name, Machine: a.Machine, BootId: a.BootID, FeatureLevel: ompb.FeatureLevel,
 		Ip: a.IP, HasVault: a.HasVault, FailingKeys: a.FailingKeys, KeyFileChanged: a.KeyFileChanged,

@@ -91,6 +91,7 @@ func (r *ContainerReader) ReadAt(ctx context.Context, local, length uint64, crc 
 
 // BlockInUse reports whether a version, a past version or a part refers to a block.
 func (c *Client) BlockInUse(ctx context.Context, container, local uint64) (bool, error) {
+	// List one block, beginning at this id. If om does not know the block, it returns a later one or none.
 	op := &ompb.ListContainerBlocks{Container: container, AfterLocal: local - 1, Limit: 1}
 	resp, err := c.submit(ctx, ompb.New(op))
 	if errors.Is(err, ozerr.ContainerNotFound) {

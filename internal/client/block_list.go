@@ -64,11 +64,12 @@ type blockCursor struct {
 // blockAt returns the block with the stored byte pos, which must not be before the block of the previous call.
 // end is where the caller will stop reading.
 func (c *blockCursor) blockAt(ctx context.Context, pos, end uint64) (locatedBlock, error) {
+	// Skip the blocks that end before pos. c.start is the offset of c.blocks[0] in the object.
 	for len(c.blocks) > 0 && c.start+c.blocks[0].GetLength() <= pos {
 		c.start += c.blocks[0].GetLength()
 		c.blocks = c.blocks[1:]
 	}
-	if len(c.blocks) == 0 && c.layout != nil {
+	if len(c.blocks) == 0 && c.layout != nil { // a long list is fetched from om page by page
 		page, err := c.fetchPage(ctx, pos, end)
 		if err != nil {
 			return locatedBlock{}, err

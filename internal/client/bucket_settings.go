@@ -73,7 +73,7 @@ func (c *Client) SetBucket(ctx context.Context, ref BucketRef, change BucketChan
 		op.Change = &ompb.SetBucket_Document{Document: &ompb.BucketDocument{Kind: d.Kind, Content: d.Content,
 			Principals: d.Principals}}
 	case change.ReplicationConfig != nil:
-		defer c.buckets.Purge()
+		defer c.buckets.Purge() // this client caches the replication of each bucket
 		op.Change = &ompb.SetBucket_ReplicationConfig{ReplicationConfig: &ompb.ReplicationConfig{
 			Replication: change.ReplicationConfig.Replication, Scheme: change.ReplicationConfig.Scheme}}
 	case change.UndoWindow != nil:
@@ -82,7 +82,7 @@ func (c *Client) SetBucket(ctx context.Context, ref BucketRef, change BucketChan
 		op.Change = &ompb.SetBucket_SnapshotSchedule{
 			SnapshotSchedule: &ompb.SnapshotSchedule{Hourly: change.Schedule.Hourly, Daily: change.Schedule.Daily}}
 	case change.S3Name != "":
-		defer c.buckets.Purge()
+		defer c.buckets.Purge() // that cache goes by the names of the buckets
 		op.Change = &ompb.SetBucket_S3Name{S3Name: change.S3Name}
 	case change.Owner != "":
 		op.Change = &ompb.SetBucket_Owner{Owner: change.Owner}

@@ -122,12 +122,13 @@ func (k *call) checkSilence(limit time.Duration, cancel context.CancelCauseFunc)
 	err := ozerr.New(ozerr.Timeout, "datanode %s has made no progress for %v", k.node.GetAddress(), limit)
 	k.end(false, err)
 	cancel(err)
-	if k.abandon != nil {
+	if k.abandon != nil { // tells the caller now, because a request to a hanging disk may never return
 		k.abandon(err)
 	}
 }
 
-// end gives back the call's part of the window. silence is the error if the datanode has not answered.
+// end stops watching the call, and lets other calls use its share of the bytes in flight. Only the first end has an
+// effect. silence is the error if the datanode has not answered, which then also fails the calls in the queue.
 func (k *call) end(success bool, silence error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

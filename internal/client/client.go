@@ -18,10 +18,10 @@ import (
 // Client stores and reads objects. It is safe for concurrent use; a process
 // needs one.
 type Client struct {
-	om    Submitter
-	nodes Nodes
-	cfg   Config
-	names *sequencer
+	om         Submitter
+	nodes      Nodes
+	cfg        Config
+	requestIDs *sequencer
 
 	chunks   chunkPool
 	health   *health
@@ -49,7 +49,7 @@ func New(om Submitter, nodes Nodes, cfg Config) *Client {
 		cfg.OMProgress = watched.SlowProgress
 	}
 	c := &Client{
-		om: om, nodes: nodes, cfg: cfg, names: newSequencer(),
+		om: om, nodes: nodes, cfg: cfg, requestIDs: newSequencer(),
 		started: time.Now(), health: &health{avoidFor: cfg.AvoidFor},
 		reports: make(chan struct{}, maxReports), calls: make(chan func()),
 		uploads: fairqueue.New(cfg.Memory.Uploads()), inTransit: fairqueue.New(cfg.Memory.InTransit()),

@@ -110,6 +110,7 @@ func (l *jobLease) acquire(ctx context.Context) (period time.Duration, err error
 }
 
 // renew renews the lease until ctx is done. If the lease is lost, renew cancels the work.
+// step is the time between two renewals.
 func (l *jobLease) renew(ctx context.Context, step time.Duration) {
 	for wait := step; ticks.Sleep(ctx, min(wait, time.Until(*l.until.Load()))); {
 		left := time.Until(*l.until.Load())
@@ -147,7 +148,8 @@ func (l *jobLease) ask(ctx context.Context, op *ompb.LeaseJob) (time.Duration, e
 	resp, err := l.c.submit(ctx, ompb.New(op))
 	period := time.Duration(resp.GetJobLease().GetPeriodNs())
 	if period > 0 {
-		// Count from the request, and stop one step early, so that the work ends before om can give the job away.
+		// The work must end before om can give the job away. So the period counts from the request, not the response,
+		// and is shortened by the time between two renewals.
 		l.until.Store(new(asked.Add(period - period/jobRenewals)))
 	}
 	return period, err

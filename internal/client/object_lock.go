@@ -36,7 +36,7 @@ func (c *Client) SetObjectLock(ctx context.Context, ref KeyRef, change LockChang
 		ExpectedOwner: expectedOwner, BypassGovernance: change.BypassGovernance,
 		Change: &ompb.SetKeyLock_LegalHold{LegalHold: change.LegalHold},
 	}
-	if change.Retention != nil {
+	if change.Retention != nil { // a request changes only one of the two, so change.LegalHold is ignored
 		op.Change = &ompb.SetKeyLock_Retention{Retention: retentionTo(change.Retention)}
 	}
 	resp, err := c.submitOnce(ctx, ompb.New(op))

@@ -66,7 +66,7 @@ func (c *Client) RestoreSetting(ctx context.Context, ref BucketRef, name string,
 		return err
 	}
 	steps := resp.GetSettingsUndo().GetSteps()
-	if len(steps) == 0 {
+	if len(steps) == 0 { // an older om has ignored the name of the setting
 		return ozerr.New(ozerr.NotSupported, "upgrade all metadata servers first")
 	}
 	return ozerr.FromProto(steps[0].Error)

@@ -72,7 +72,7 @@ func (p *peer) await(ctx context.Context, n int) (*fairqueue.Grant, error) {
 		return nil, nil
 	}
 	p.mu.Lock()
-	alive := p.alive
+	alive := p.alive // is canceled and replaced when a call finds the datanode silent
 	p.mu.Unlock()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -116,6 +116,7 @@ func (p *peer) answered(k *call) {
 	p.spinUp = false
 	load := p.queue.Stats()
 	// The latency follows the slower calls: it falls by only a sixteenth with each answer, but can double at once.
+	// load.Used is the bytes of the large calls in flight.
 	if k.bytes > SmallBody || load.Used == 0 { // quick small calls say nothing about the large calls beside them
 		p.latency -= p.latency / 16
 	}
@@ -123,6 +124,7 @@ func (p *peer) answered(k *call) {
 	// The window shrinks after a slow call, and grows after a quick one if other calls wait. The step is half the
 	// call's bytes, so a whole window of calls changes the window by half.
 	if took > targetLatency {
+		// This answer counts as progress for the calls that began after k or shortly before, so they do not time out.
 		for other := range p.running {
 			if other.begun.Add(targetLatency).After(k.begun) { // other may have been waiting behind k
 				other.heard = now

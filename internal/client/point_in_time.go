@@ -79,6 +79,6 @@ func (c *Client) getPast(ctx context.Context, ref KeyRef, expectedOwner string) 
 	if ref.VersionID != "" && ref.VersionID != cmp.Or(o.VersionID, "null") {
 		return Object{}, ozerr.New(ozerr.VersionNotFound, "the key had another version at %s", ref.At)
 	}
-	o.blocks.renewal = op
+	o.blocks.renewal = op // gets new block tokens if they expire during a long read
 	return o, nil
 }

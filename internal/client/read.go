@@ -40,6 +40,7 @@ func (c *Client) ReadObject(ctx context.Context, o Object, off, n int64) Reader 
 		r.end = r.pos + uint64(n)
 	}
 	r.size = int64(r.end - r.pos)
+	// An object from a listing or from StatObject has no blocks. The first read returns this error.
 	if total := r.list.size(); total != uint64(size) && r.pos < r.end {
 		r.err = ozerr.New(ozerr.Internal, "object %q of %d stored bytes has blocks of %d", o.Key, size, total)
 	}
@@ -83,7 +84,9 @@ func (r *objectReader) nextPiece() (piece, bool) {
 		r.pos = r.end
 		return piece{err: err}, true
 	}
-	from := b.GetOffset() + r.pos - b.start // in the stored block
+	// r.pos and b.start are offsets in the object, whereas from and last are offsets in the block. The object uses the
+	// block from b.Offset on.
+	from := b.GetOffset() + r.pos - b.start
 	last := min(b.GetOffset()+b.GetLength(), from+r.end-r.pos)
 	p := piece{start: b.start, block: b.Block, replicas: b.replicas, from: from}
 	size := uint64(r.c.cfg.ChunkSize)
@@ -98,7 +101,7 @@ func (r *objectReader) advance() error {
 		if r.consumed > 0 { // the previous piece shows whether reading ahead is worth its memory
 			r.slow = isSlowCaller(r.consumed, time.Since(r.offered))
 		}
-		if !r.plan(0) {
+		if !r.plan(0) { // no piece is left
 			r.err = io.EOF
 		} else if r.err = r.fetchFirst(); r.err == nil {
 			r.rest = r.pending[0].chunk.data
@@ -114,7 +117,7 @@ func (r *objectReader) advance() error {
 // consume removes n bytes from rest. If that ends a piece, consume returns the piece, which the caller must drop.
 func (r *objectReader) consume(n int) (ended *pendingPiece) {
 	first := r.pending[0]
-	first.from += uint64(n)
+	first.from += uint64(n) // if the piece is dropped during a pause, only its rest is fetched again
 	r.consumed += n
 	if r.rest = r.rest[n:]; len(r.rest) > 0 {
 		return nil

@@ -49,6 +49,7 @@ func (r *objectReader) plan(i int) bool {
 // fetchFirst returns when the first pending piece is in memory.
 func (r *objectReader) fetchFirst() (err error) {
 	first := r.pending[0]
+	// r.watched is false until a piece is fetched in the background, and r.pos is the end of the pending pieces.
 	isOnlyPiece := !r.watched && r.pos == r.end
 	if isOnlyPiece && first.payloadSize() <= SmallBody { // needs neither a queue nor a goroutine
 		first.chunk, err = r.fetchers[0].fetchRenewing(r.ctx, first.piece)
@@ -56,9 +57,10 @@ func (r *objectReader) fetchFirst() (err error) {
 	}
 	if !r.watched {
 		r.watched = true
-		r.wg.Go(r.watch)
-		r.wg.Go(func() { r.list.keep(r.ctx) })
+		r.wg.Go(r.watch)                       // frees memory while the caller pauses
+		r.wg.Go(func() { r.list.keep(r.ctx) }) // keeps the blocks even if the object is deleted
 	}
+	// A piece that was not read ahead, and finds no spare memory, has to queue for its memory.
 	if first.done == nil && !r.startInSpareMemory(first) {
 		if r.slow && r.paused { // most of a large piece would be dropped at the caller's next pause
 			r.splitFirst()
@@ -160,7 +162,7 @@ func (r *objectReader) dropIfPaused() {
 	if r.c.inTransit.Stats().Waiting == 0 {
 		return
 	}
-	r.slow = true
+	r.slow = true // stops reading ahead
 	for _, p := range r.pending {
 		select {
 		case <-p.done:

@@ -18,11 +18,11 @@ const readRounds = 3
 
 // fetcher reads the pieces of one object, one after the other.
 type fetcher struct {
-	c      *Client
-	object blockList       // to which the blocks belong
-	block  *commonpb.Block // the block that list belongs to
-	list   *unitList
-	now    map[uint64]*ompb.Replicas // current replicas of containers for which om was asked again
+	c       *Client
+	object  blockList       // to which the blocks belong
+	block   *commonpb.Block // the block that list belongs to
+	list    *unitList
+	movedTo map[uint64]*ompb.Replicas // current replicas of containers for which om was asked again
 
 	stripes *StripeReader // of block, if its container is encoded
 	renewed locatedBlock  // the last block that has needed a new token
@@ -51,7 +51,7 @@ func (f *fetcher) fetch(ctx context.Context, p piece) (*chunk, error) {
 	if f.block != p.block {
 		f.beginBlock(p.block)
 	}
-	if now := f.now[p.block.GetId().GetContainer()]; now != nil {
+	if now := f.movedTo[p.block.GetId().GetContainer()]; now != nil {
 		p.replicas = now
 	}
 	var err error
@@ -61,7 +61,7 @@ func (f *fetcher) fetch(ctx context.Context, p piece) (*chunk, error) {
 		}
 		var a response
 		if a, err = f.round(ctx, p); err == nil {
-			f.list = a.list
+			f.list = a.list // the verified checksums, for the next pieces of the block
 			return a.chunk, nil
 		}
 		if ctx.Err() != nil {
@@ -155,6 +155,7 @@ func worse(before *ozerr.Error, a response) *ozerr.Error {
 
 // ask starts to read p from one replica, and later sends the verified response to a channel, which must not block.
 // It remembers a fault and reports it to om.
+// known has the verified checksums of the block's units, or is nil if they have yet to be fetched.
 func (c *Client) ask(ctx context.Context, n *commonpb.Node, p piece, known *unitList, to chan<- response) *call {
 	wantList := known == nil && p.block.GetBlockLength() > usualUnit // for one unit, om's checksum is enough
 	begun := time.Now()

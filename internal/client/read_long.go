@@ -40,10 +40,10 @@ func (f *fetcher) moved(ctx context.Context, p *piece) bool {
 	if sameNodes && proto.Equal(now.Encoding, p.replicas.GetEncoding()) {
 		return false
 	}
-	if f.now == nil {
-		f.now = map[uint64]*ompb.Replicas{}
+	if f.movedTo == nil {
+		f.movedTo = map[uint64]*ompb.Replicas{}
 	}
-	f.now[id] = now
+	f.movedTo[id] = now
 	p.replicas = now
 	f.stripes = nil
 	return true
@@ -80,6 +80,7 @@ func (f *fetcher) fetchRenewing(ctx context.Context, p piece) (*chunk, error) {
 	if p.err != nil {
 		return nil, p.err
 	}
+	// om can be asked again with the stored request for the object, or with the layout that stands for a long list.
 	renewable := f.object.renewal != nil || f.object.layout != nil
 	for renewed := false; ; renewed = true {
 		if f.renewed.Block != nil && f.renewed.start == p.start { // this block has a newer token than p knows
@@ -140,7 +141,8 @@ func (c *Client) KeepBlocks(ctx context.Context, blocks []*commonpb.Block, kept 
 // blocksPerKeep bounds the blocks in one KeepBlocks request.
 const blocksPerKeep = 10_000
 
-// keep is KeepBlocks for all blocks of the list.
+// keep tells om periodically, until ctx ends, that the blocks of the list are being read. After each request, om keeps
+// them for the duration l.kept, even if their object is deleted.
 func (l *blockList) keep(ctx context.Context) {
 	pause := max(l.kept/3, minKeepPause) // so that the blocks outlast a failed request
 	send := func(op *ompb.KeepBlocks) {
@@ -148,6 +150,7 @@ func (l *blockList) keep(ctx context.Context) {
 		defer cancel()
 		_, _ = l.c.submit(timed, ompb.New(op))
 	}
+	// The first request comes early, because om deletes freed blocks within seconds while space is short.
 	for wait := min(pause, firstKeep); l.kept > 0 && ticks.Sleep(ctx, wait); wait = pause {
 		if l.layout != nil {
 			send(&ompb.KeepBlocks{Layout: l.layout})

@@ -45,14 +45,14 @@ type shardAnswer struct {
 // shardRead is one call of readOrDecode.
 type shardRead struct {
 	shardRange
-	c       *Client
-	asked   int          // holders
-	running map[int]bool // by index of the holder; true: the answer is late, and may be replaced
-	calls   []*call      // by index of the holder
-	got     []*chunk     // by shard
-	answers chan shardAnswer
-	failure error
-	waited  bool // a late answer was used, so the datanodes that have not answered are not unusually slow
+	c              *Client
+	asked          int          // holders
+	running        map[int]bool // by index of the holder; true: the answer is late, and may be replaced
+	calls          []*call      // by index of the holder
+	got            []*chunk     // by shard
+	answers        chan shardAnswer
+	failure        error
+	usedLateAnswer bool // if so, the datanodes that have not answered are not unusually slow
 }
 
 // readOrDecode returns the range, from its own shard if possible. If that read fails or is late (see
@@ -66,8 +66,8 @@ func (c *Client) readOrDecode(ctx context.Context, r shardRange) (*chunk, error)
 		answers: make(chan shardAnswer, len(r.Holders)), calls: make([]*call, len(r.Holders)),
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // ends the other reads
-	own, err := s.collect(ctx)
+	defer cancel()             // ends the other reads
+	own, err := s.collect(ctx) // own is nil if the range must be decoded from the other shards in s.got
 	ranges := make([][]byte, len(s.got))
 	for i, ch := range s.got {
 		if ch != nil {
@@ -80,7 +80,7 @@ func (c *Client) readOrDecode(ctx context.Context, r shardRange) (*chunk, error)
 	}
 	// Later reads avoid the datanodes that are still late, unless the others were no quicker.
 	for i, late := range s.running {
-		if late && !s.waited {
+		if late && !s.usedLateAnswer {
 			c.health.nodeSlow(r.Holders[i].Node.GetId())
 		}
 	}
@@ -121,6 +121,8 @@ func (s *shardRead) isWanted(h Holder) bool { return s.Want == anyShard || s.Wan
 func (s *shardRead) collect(ctx context.Context) (own *chunk, err error) {
 	hedge := time.NewTimer(s.c.cfg.HedgeAfter)
 	defer hedge.Stop()
+	// Wait until enough shards have arrived. Ask a further holder whenever the shards that have arrived and those that
+	// are still expected in time would be too few.
 	const received, expected = false, true
 	for !s.enough(received) {
 		for !s.enough(expected) && s.asked < len(s.Holders) {
@@ -168,7 +170,7 @@ func (s *shardRead) enough(expected bool) bool {
 	}
 	for i, late := range s.running {
 		if expected && !late {
-			if s.isWanted(s.Holders[i]) {
+			if s.isWanted(s.Holders[i]) { // the wanted shard needs no decoding, so it is enough alone
 				return true
 			}
 			have[s.Holders[i].Number] = true
@@ -220,12 +222,12 @@ func (s *shardRead) take(a shardAnswer) bool {
 	if a.err == nil {
 		s.c.health.nodeWorks(h.Node.GetId())
 		s.got[h.Number] = a.chunk
-		s.waited = s.waited || a.took >= s.c.cfg.HedgeAfter
+		s.usedLateAnswer = s.usedLateAnswer || a.took >= s.c.cfg.HedgeAfter
 		return s.isWanted(h)
 	}
 	// Keep the most hopeful error, so that the caller gives up only if every failure is final.
 	if s.failure == nil || retryChance(a.err) > retryChance(s.failure) {
-		s.failure = worse(nil, response{node: h.Node, err: a.err})
+		s.failure = worse(nil, response{node: h.Node, err: a.err}) // adds the address of the datanode
 	}
 	return false
 }

@@ -33,6 +33,7 @@ func (c *Client) readRank(n *commonpb.Node) int {
 	case c.localAndIdle(n):
 		return -1
 	}
+	// Among the other datanodes, the one for which the fewest reads wait comes first.
 	return c.peerOf(n, reading).queue.Stats().Waiting
 }
 

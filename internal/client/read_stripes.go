@@ -189,9 +189,10 @@ func (r *StripeReader) readCell(ctx context.Context, holders []Holder, shard int
 	return cell, nil
 }
 
-// rangeOf returns n bytes of a piece from offset at on.
+// rangeOf describes, for readOrDecode, how to read n bytes of a shard's piece from offset at on. It reads nothing.
 func (r *StripeReader) rangeOf(holders []Holder, shard int, at uint64, n int) shardRange {
 	length := stripe.PieceLength(r.scheme, r.block.GetBlockLength())
+	// p only serves to compute the size of the response, which is rounded to whole checksum units.
 	p := piece{block: &commonpb.Block{BlockLength: length}, from: at, to: at + uint64(n)}
 	return shardRange{
 		Scheme: r.scheme, Holders: holders, Want: shard, BufferSize: p.payloadSize(), Length: n, Failed: r.failed,
@@ -238,6 +239,7 @@ func (r *StripeReader) Sums(ctx context.Context) ([]uint32, error) {
 	if r.sums != nil {
 		return r.sums, nil
 	}
+	// The checksums are in the trailer, which follows the cells, and is the same in all pieces.
 	in := r.rangeOf(r.holders, anyShard, stripe.CellsLength(r.scheme, length), int(stripe.TrailerLength(length)))
 	// The trailer is verified as part of each read, so that readOrDecode tries another piece if it is wrong.
 	read := in.Read
@@ -298,6 +300,7 @@ func (r *StripeReader) readFooter(ctx context.Context, h Holder, length uint64) 
 	}
 	footer := received.data
 	block, _ := stripe.ParseFooter(footer)
+	// The first test rejects a huge length, with which PieceLength could overflow.
 	if block > length*uint64(r.scheme.Data) || stripe.PieceLength(r.scheme, block) != length {
 		return nil, ozerr.New(ozerr.ChecksumMismatch, "a piece of %d bytes is not of a block of %d", length, block)
 	}

@@ -45,7 +45,8 @@ func (r *recent[K]) claim(k K, d time.Duration) bool {
 // set remembers k, and from time to time removes expired keys. r.mu is held.
 func (r *recent[K]) set(k K, d time.Duration) {
 	now := time.Now()
-	const sweepEvery = 64 // new keys, because a sweep visits the whole map
+	// A sweep visits the whole map, so it runs only when the map has 63 keys, 127 keys, and so on.
+	const sweepEvery = 64
 	if len(r.until)%sweepEvery == sweepEvery-1 {
 		maps.DeleteFunc(r.until, func(_ K, until time.Time) bool { return now.After(until) })
 	}

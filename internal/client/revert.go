@@ -27,7 +27,7 @@ func (c *Client) UndoSettings(ctx context.Context, ref BucketRef, o UndoOptions,
 // changed. With DeletedID, it returns the settings in which the two buckets differ. For an undeleted bucket
 // that is being refilled, it returns every setting that has changed in the bucket's history.
 func (c *Client) ChangedSettings(ctx context.Context, ref BucketRef, o UndoOptions) ([]string, error) {
-	if o.At.Emptied {
+	if o.At.Emptied { // an undeleted bucket; without At, om lists all changes of settings
 		o.At = PointInTime{}
 	}
 	const dryRun = true
@@ -86,6 +86,7 @@ func (c *Client) releasePage(ctx context.Context, op *ompb.ReleaseLocks) (*ompb.
 		}
 	}
 	resp, err := c.submit(ctx, ompb.New(op))
+	// An om that knows the end of the period repeats it in its response.
 	if err == nil && resp.GetReleasedLocks().GetUntilNs() != op.UntilNs {
 		return nil, ozerr.New(ozerr.NotSupported,
 			"the metadata server cannot limit a release of locks to a period: upgrade all metadata servers first")

@@ -62,7 +62,7 @@ func (w *writer) leaveSlowNodes() error {
 	}
 	slow := w.c.Outliers().Slow()
 	if w.hasQuickerLease(w.ctx, &w.cur.lease) {
-		return w.interrupt()
+		return w.endBlockEarly()
 	}
 	w.cur.knownSlow = slow // the next chunks need not ask om again
 	return nil

@@ -661,8 +661,8 @@ func TestRequestsAreNamed(t *testing.T) {
 			switch {
 			case r.User != "alice":
 				t.Errorf("user: got %q, want %q", r.User, "alice")
-			case r.ClientId != c.names.client:
-				t.Errorf("client id: got %v, want %v", r.ClientId, c.names.client)
+			case r.ClientId != c.requestIDs.client:
+				t.Errorf("client id: got %v, want %v", r.ClientId, c.requestIDs.client)
 			case r.AckedBelow > r.Sequence:
 				t.Errorf("got AckedBelow %d, want at most the sequence %d", r.AckedBelow, r.Sequence)
 			}

@@ -45,9 +45,9 @@ func (c *Client) submitOnce(ctx context.Context, req *ompb.Request) (*ompb.Respo
 	if c.cfg.LocalOM {
 		return c.submit(ctx, req)
 	}
-	req.ClientId = c.names.client
-	req.Sequence, req.AckedBelow = c.names.begin()
-	defer c.names.end(req.Sequence)
+	req.ClientId = c.requestIDs.client
+	req.Sequence, req.AckedBelow = c.requestIDs.begin()
+	defer c.requestIDs.end(req.Sequence)
 	return c.submit(ctx, req)
 }
 
@@ -69,7 +69,8 @@ func newSequencer() *sequencer {
 	return &sequencer{client: hex.EncodeToString(id[:]), low: 1, open: map[uint64]struct{}{}}
 }
 
-// begin opens the next sequence number. All those below acked are closed.
+// begin returns the sequence number for a new request. acked is the lowest number of a request that is still running,
+// so om may forget its responses to all lower numbers.
 func (s *sequencer) begin() (sequence, acked uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -159,6 +159,7 @@ type UndoStep struct {
 }
 
 // Change returns what has happened to the key: "created", "overwritten", "deleted", or "unsent" for Resends.
+// That is the change which the step undoes: a step that deletes a key undoes its creation.
 func (s *UndoStep) Change() string {
 	switch {
 	case s.Resends:
@@ -238,7 +239,9 @@ type Restored struct {
 // deleted version is restored as a noncurrent version.
 func (c *Client) Restore(ctx context.Context, ref BucketRef, steps []UndoStep, expectedOwner string) (Restored, error) {
 	done, err := c.restore(ctx, ref, steps, expectedOwner)
-	var below []UndoStep // these restore a version below the one that a client has written
+	// A step fails its precondition if a client has written the key. The plan's fallback for that case, otherwise,
+	// restores the version below the client's.
+	var below []UndoStep
 	for i, failure := range done.Errs {
 		if s := steps[i]; errors.Is(failure, ozerr.PreconditionFailed) && s.otherwise != nil {
 			below = append(below, UndoStep{restore: s.otherwise, byAdministrator: s.byAdministrator})
@@ -267,6 +270,7 @@ func (c *Client) restore(ctx context.Context, ref BucketRef, steps []UndoStep, e
 		if done.Before.IsZero() {
 			done.Before.Index = resp.GetRestores().GetBeforeIndex()
 		}
+		// The request is one entry of om's log, so the state after it has the next index.
 		done.After.Index = resp.GetRestores().GetBeforeIndex() + 1
 		done.By = ompb.UserName(resp.GetRestores().GetActor())
 		errs := mapSlice(resp.GetRestores().GetErrors(), ozerr.FromProto)
@@ -323,7 +327,7 @@ func (c *Client) PurgeHistory(ctx context.Context, ref BucketRef, o PurgeOptions
 }
 
 // ListDeletedBuckets returns the deleted buckets that can be brought back, the last deleted one first. Empty
-// arguments match all. A name without a volume is that of an S3 bucket.
+// arguments match all. But without a volume, only S3 buckets are returned.
 func (c *Client) ListDeletedBuckets(ctx context.Context, ref BucketRef, owner string) ([]Bucket, error) {
 	var all []Bucket
 	var after uint64

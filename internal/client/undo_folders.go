@@ -51,14 +51,14 @@ func (t *undoToken) addFolder(prefix, key string) {
 	folder := folderOf(key)
 	last := len(t.Folders) - 1 // the keys are sorted
 	switch {
-	case strings.HasSuffix(prefix, "/") || len(folder) <= len(prefix):
+	case strings.HasSuffix(prefix, "/") || len(folder) <= len(prefix): // the latter: the key is in no subfolder
 		t.Folders = []string{prefix}
 	case last >= 0 && t.Folders[last] == prefix:
 		return // the prefix stands for all folders already
 	case last >= 0 && len(ompb.CommonFolder(t.Folders[last], folder)) > len(folderOf(prefix)):
 		// For example, sales/2026/jan/ and sales/2026/feb/ become sales/2026/.
 		t.Folders[last] = ompb.CommonFolder(t.Folders[last], folder)
-	case len(t.Folders) == maxFolders:
+	case len(t.Folders) == maxFolders: // too many to name one by one
 		t.Folders = []string{prefix}
 	default:
 		t.Folders = append(t.Folders, folder)
@@ -144,7 +144,8 @@ type newerCounter struct {
 	pagesLeft int // for all folders together
 }
 
-// count counts the newer objects in a folder. The result is Unfinished if the budget of pages runs out.
+// count counts the objects in a folder that the undo keeps although they are newer than the restored state. It repeats
+// the request for the plan, with an option to count. The result is Unfinished if the budget of pages runs out.
 func (n *newerCounter) count(ctx context.Context, name string) (undowarning.Folder, error) {
 	folder := undowarning.Folder{Name: name}
 	op := proto.CloneOf(n.undo)

@@ -45,6 +45,8 @@ func (c *Client) VerifyReplicas(ctx context.Context, o Object) ([]ReplicaCheck, 
 	return all, nil
 }
 
+// verifyReplica reads the object's range of a block from one datanode, and discards the bytes. The read itself compares
+// them with the checksums, and reports a bad replica to om.
 func (c *Client) verifyReplica(ctx context.Context, b *commonpb.Block, replicas *ompb.Replicas,
 	n *commonpb.Node) error {
 	size := uint64(c.cfg.ChunkSize)

@@ -59,7 +59,7 @@ func (c *Client) writeBody(ctx context.Context, bucket BucketRef, kind blockKind
 	switch {
 	case err != nil:
 		return nil, 0, err
-	case small == nil:
+	case small == nil: // the body is large
 		err = w.stream(bucket, source)
 	default:
 		w.kind.small = len(small.data) <= ompb.SmallBlock
@@ -84,18 +84,19 @@ func (w *writer) stream(bucket BucketRef, source *bodySource) error {
 	defer w.memory.release()
 	stopReading := source.start(w.ctx)
 	defer stopReading()
+	// While the writer waits, probes keep its block open. mustEnd receives a block that has to be committed at once.
 	w.alive.mustEnd = make(chan *commonpb.BlockID)
 	stopProbing := ticks.Go(w.ctx, func(ctx context.Context) { w.alive.run(ctx, w.c) })
 	defer stopProbing()
-	reserved := reservation{c: w.c, bucket: bucket} // counts the uncommitted bytes against the quotas
-	defer reserved.release()
+	uncommitted := reservation{c: w.c, bucket: bucket} // counts the uncommitted bytes against the quotas
+	defer uncommitted.release()
 	for !w.last {
 		ch, err := w.nextChunk(source)
 		if err == nil {
 			err = w.add(ch)
 		}
 		if err == nil && !w.last {
-			err = reserved.grow(w.ctx, source.delivered-reserved.total)
+			err = uncommitted.grow(w.ctx, source.delivered-uncommitted.total)
 			failpoint.Hit("client/mid-body")
 		}
 		if err != nil {
@@ -123,10 +124,10 @@ type writer struct {
 	discarding bool
 
 	// The bytes that are not stored yet. They wait only until they fill a stripe.
-	waiting [][]byte
-	chunks  []*chunk // chunks[i] holds waiting[i]
-	bytes   int      // of waiting
-	last    bool     // no more will follow
+	waiting      [][]byte
+	chunks       []*chunk // chunks[i] holds waiting[i]
+	waitingBytes int
+	last         bool // no more will follow
 }
 
 // openBlock is a block that is being written. Each of replicas holds its first off bytes, with
@@ -147,14 +148,14 @@ type openBlock struct {
 func (w *writer) add(ch *chunk) error {
 	w.waiting = append(w.waiting, ch.data)
 	w.chunks = append(w.chunks, ch)
-	w.bytes += len(ch.data)
+	w.waitingBytes += len(ch.data)
 	w.last = ch.last
 	return w.flush()
 }
 
 // flush writes the waiting bytes, except those that wait for the rest of their stripe.
 func (w *writer) flush() error {
-	for w.bytes > 0 {
+	for w.waitingBytes > 0 {
 		if err := w.leaveSlowNodes(); err != nil {
 			return err
 		}
@@ -172,7 +173,7 @@ func (w *writer) flush() error {
 
 // drop forgets the first n of the waiting bytes.
 func (w *writer) drop(n int) {
-	w.bytes -= n
+	w.waitingBytes -= n
 	for len(w.waiting) > 0 && n >= len(w.waiting[0]) {
 		n -= len(w.waiting[0])
 		w.chunks[0].release()
@@ -187,7 +188,7 @@ func (w *writer) drop(n int) {
 // end frees what the writer still holds.
 func (w *writer) end() {
 	w.abandon()
-	w.drop(w.bytes)
+	w.drop(w.waitingBytes)
 }
 
 // open begins a block if there is none. It leaves out replicas on failed nodes if there are enough others.
@@ -199,7 +200,8 @@ func (w *writer) open() error {
 	if err != nil {
 		return err
 	}
-	// A full datanode is not left out, and a striped block needs all its datanodes; checkAcks says why.
+	// A full datanode is not left out, because there may be no space to replace its replica. A striped block begins on
+	// all its datanodes: if one fails, om can offer a narrower scheme with the same parity.
 	good := slices.DeleteFunc(slices.Clone(l.replicas), func(n *commonpb.Node) bool {
 		return w.c.health.hasFailed(n) && !w.c.health.full.has(n.GetId())
 	})
@@ -211,16 +213,16 @@ func (w *writer) open() error {
 	return nil
 }
 
-// next returns how many of the waiting bytes go to b with one write, and whether they complete it.
-func (w *writer) next(b *openBlock) (n int, commit bool) {
+// nextWrite returns how many of the waiting bytes go to b with one write, and whether they complete it.
+func (w *writer) nextWrite(b *openBlock) (n int, commit bool) {
 	n = len(w.waiting[0])
 	if b.striped() {
-		n = min(w.bytes, b.stripeSize())
+		n = min(w.waitingBytes, b.stripeSize())
 	}
 	if free := int(b.size - b.off); n >= free {
 		return free, true
 	}
-	endsBody := w.last && n == w.bytes
+	endsBody := w.last && n == w.waitingBytes
 	isShortStripe := n < b.stripeSize() // only the last stripe of a block can be short
 	return n, endsBody || isShortStripe
 }
@@ -239,7 +241,7 @@ func (w *writer) write(b *openBlock, n int, commit bool) (failed int, err error)
 		return 0, err
 	}
 	b.commitSent = b.commitSent || commit
-	w.alive.block.Store(new(*b))
+	w.alive.block.Store(new(*b)) // a copy for the goroutine that probes the block while the writer waits
 	ctx, stop := w.untilQuickerLease(b, n)
 	acked, lost := w.c.replicate(ctx, b.replicas, out)
 	stop()
@@ -249,15 +251,15 @@ func (w *writer) write(b *openBlock, n int, commit bool) (failed int, err error)
 	for _, node := range acked {
 		w.c.health.nodeWorks(node.GetId())
 	}
-	if !w.discarding {
+	if !w.discarding { // a replica may rightly refuse to cut short the block of a failed upload
 		for _, f := range lost {
 			w.c.blame(w.ctx, b.id, f)
 		}
 	}
-	if b.off == 0 && refused(lost) {
+	if b.off == 0 && anyContainerClosed(lost) { // the whole block can still go to another container, with all replicas
 		return len(lost), errLeaseClosed
 	}
-	if b.off > 0 && stopping(lost) { // all datanodes can still commit the earlier bytes
+	if b.off > 0 && anyNodeStopping(lost) { // all datanodes can still commit the earlier bytes
 		return len(lost), errNodeStopping
 	}
 	if err := checkAcks(b, len(acked), lost); err != nil {

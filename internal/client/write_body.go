@@ -61,7 +61,9 @@ func (c *Client) newBodySource(body io.Reader, expected int64) *bodySource {
 // that a silent sender holds no memory.
 func (s *bodySource) readSmall() (*chunk, error) {
 	if s.expected > SmallBody {
-		if s.shared == nil { // even one byte would fill the body's own buffers
+		// A body that is no SharedReader is hashed and encrypted in buffers of its own. Reading even one byte would
+		// fill them before their memory is reserved.
+		if s.shared == nil {
 			return nil, nil
 		}
 		return nil, s.peek()
@@ -114,7 +116,7 @@ func (s *bodySource) overhead() int64 {
 	return 0
 }
 
-// start starts the goroutine. stop waits until the body is no longer read.
+// start starts the goroutine that reads the body. stop waits until the body is no longer read.
 func (s *bodySource) start(ctx context.Context) (stop func()) {
 	s.orders = make(chan chunkOrder, s.c.cfg.Window+1)
 	s.results = make(chan readResult, s.c.cfg.Window+1)
@@ -144,7 +146,7 @@ func (s *bodySource) readAhead(r readResult) {
 	if r.err != nil || r.chunk.last {
 		return
 	}
-	inUnits := s.delivered%int64(s.chunkSize()) != 0 // memory is short, see writer.nextChunkSize
+	inUnits := s.delivered%int64(s.chunkSize()) != 0 // the writer reads less than whole chunks to save memory
 	if inUnits || isSlowCaller(len(r.chunk.data), r.took) {
 		return
 	}
@@ -158,13 +160,13 @@ func (s *bodySource) readAhead(r readResult) {
 	}
 }
 
-// run reads the ordered chunks.
+// run reads one chunk of the body for each request in s.orders, and sends the chunk to s.results.
 func (s *bodySource) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		var order chunkOrder
 		select {
 		case order = <-s.orders:
-			if !order.inAdvance {
+			if !order.inAdvance { // only a chunk that is read ahead has additional memory
 				s.hashing.Wait() // until the memory of the earlier chunks is free
 			}
 		case <-ctx.Done():
@@ -183,6 +185,7 @@ func (s *bodySource) run(ctx context.Context) {
 // readChunk reads a chunk and one more byte, because the last chunk must be known as such: it carries the commit.
 func (s *bodySource) readChunk(size int) (*chunk, error) {
 	ch := s.c.chunks.get(size)
+	// s.carry has the bytes that were read beyond the previous chunk. peek replaces them by the byte after this chunk.
 	n, err := s.fill(ch, copy(ch.mem, s.carry))
 	if err == nil {
 		err = s.peek()

@@ -52,22 +52,23 @@ func (w *writer) writeWithFailover() (int, error) {
 	begun := time.Now()
 	for ; count.allowAnother(w.c.cfg.Attempts); count.attempts++ {
 		if err := w.open(); err != nil {
-			// om holds the request while it frees space, which may take several steps.
+			// After a full disk, om delays the request for a lease while it frees space. A timeout then only means that
+			// om needs longer.
 			omFreesSpace := errors.Is(err, ozerr.Timeout) && errors.Is(failure, ozerr.DiskFull)
 			if omFreesSpace && w.ctx.Err() == nil {
 				continue
 			}
 			return 0, err
 		}
-		if w.cur.tokenExpires() {
-			if err := w.interrupt(); err != nil {
+		if w.cur.tokenExpiresSoon() {
+			if err := w.endBlockEarly(); err != nil {
 				return 0, err
 			}
 			if err := w.open(); err != nil {
 				return 0, err
 			}
 		}
-		n, commit := w.next(w.cur)
+		n, commit := w.nextWrite(w.cur)
 		failed, err := w.write(w.cur, n, commit)
 		switch {
 		case err == nil && commit:
@@ -77,7 +78,7 @@ func (w *writer) writeWithFailover() (int, error) {
 		case w.ctx.Err() != nil:
 			return 0, ozerr.Ended(w.ctx, "writing")
 		case err == nil: // stored, but a replica was lost: continue in another block
-			return n, w.interrupt()
+			return n, w.endBlockEarly()
 		}
 		failure = err
 		if errors.Is(err, ozerr.Timeout) {
@@ -85,13 +86,15 @@ func (w *writer) writeWithFailover() (int, error) {
 		}
 		// If too many datanodes have committed the whole block, it can no longer be truncated. The
 		// write must then be retried until the full datanodes accept it too.
-		tooManyCommitted := commit && failed < w.cur.min
-		mustFinish := tooManyCommitted && w.cur.off > 0
-		mustWait := count.attempts > 0 || mustFinish // after a first failure, another block is tried at once
+		tooManyCommitted := commit && failed < w.cur.min // only the failed ones could still commit it shorter
+		mustFinish := tooManyCommitted && w.cur.off > 0  // without earlier bytes, the block can simply be given up
+		mustWait := count.attempts > 0 || mustFinish     // after a first failure, another block is tried at once
 		if errors.Is(err, ozerr.DiskFull) && mustWait {
 			// Wait until om learns that the disk is full. om then either frees space or refuses the write.
 			if ticks.Sleep(w.ctx, fullFor/3) && time.Since(begun) < 4*fullFor {
-				count.attempts-- // for four heartbeats, because other writers may take the space that om frees
+				// For four heartbeat intervals (fullFor), attempts do not count, because other writers may take the
+				// space that om frees.
+				count.attempts--
 			}
 			if mustFinish {
 				continue
@@ -101,7 +104,7 @@ func (w *writer) writeWithFailover() (int, error) {
 			count.closed++
 			count.attempts-- // no datanode failed
 		}
-		if err := w.interrupt(); err != nil {
+		if err := w.endBlockEarly(); err != nil {
 			return 0, err
 		}
 	}
@@ -109,16 +112,16 @@ func (w *writer) writeWithFailover() (int, error) {
 		time.Since(begun).Round(time.Millisecond))
 }
 
-// interrupt commits the block with its current length, so that the next byte goes to another block.
+// endBlockEarly commits the block with its current length, so that the next byte goes to another block.
 // The client no longer holds the bytes of this one. So if too few replicas can commit it, the whole
 // write fails.
-func (w *writer) interrupt() error {
+func (w *writer) endBlockEarly() error {
 	b := w.cur
 	if b.off == 0 {
 		w.abandon()
 		return nil
 	}
-	if _, err := w.write(b, 0, true); err != nil {
+	if _, err := w.write(b, 0, true); err != nil { // a commit without further bytes
 		if w.ctx.Err() != nil {
 			return ozerr.Ended(w.ctx, "writing")
 		}
@@ -134,6 +137,8 @@ func (w *writer) interrupt() error {
 // container has closed, which can take a week. So the container must be closing before the write is acknowledged.
 // A report in the background is not enough, because it is lost if om is unreachable or this process exits.
 func (c *Client) ensureRepair(ctx context.Context, b *openBlock) error {
+	// b.lease.replicas are the datanodes that om has chosen, and b.replicas those that have acknowledged every write.
+	// The key names no datanode, because one confirmed report for each container is enough.
 	key := replicaKey{container: b.id.GetContainer()}
 	isMissing := func(n *commonpb.Node) bool { return !slices.Contains(b.replicas, n) }
 	missing := slices.IndexFunc(b.lease.replicas, isMissing)
@@ -148,15 +153,15 @@ func (c *Client) ensureRepair(ctx context.Context, b *openBlock) error {
 	return err
 }
 
-// refused reports whether a replica accepts no new blocks. The order to close a container
+// anyContainerClosed reports whether a replica accepts no new blocks. The order to close a container
 // reaches its replicas at different times. While the client still holds all bytes of the block, it
 // can write them to another container, on all replicas.
-func refused(lost []replicaError) bool {
+func anyContainerClosed(lost []replicaError) bool {
 	return slices.ContainsFunc(lost, func(f replicaError) bool { return errors.Is(f.err, ozerr.ContainerClosed) })
 }
 
-// stopping reports whether a replica has refused a request because its datanode is about to stop.
-func stopping(lost []replicaError) bool {
+// anyNodeStopping reports whether a replica has refused a request because its datanode is about to stop.
+func anyNodeStopping(lost []replicaError) bool {
 	return slices.ContainsFunc(lost, func(f replicaError) bool { return errors.Is(f.err, ozerr.NodeStopping) })
 }
 
@@ -229,7 +234,7 @@ func (c *Client) report(key replicaKey, op *ompb.ReportBadReplica) {
 	}
 	select {
 	case c.reports <- struct{}{}:
-	default:
+	default: // too many reports are under way, so this one is dropped
 		return
 	}
 	c.wg.Go(func() {

@@ -26,6 +26,7 @@ type keepAlive struct {
 }
 
 // run probes the block whenever it has not grown for a while, until ctx ends.
+// It sends the id of a block that cannot stay open to k.mustEnd, so that the writer commits the block.
 func (k *keepAlive) run(ctx context.Context, c *Client) {
 	for last := k.block.Load(); ticks.Sleep(ctx, probeEvery); last = k.block.Load() {
 		b := k.block.Load()
@@ -33,7 +34,7 @@ func (k *keepAlive) run(ctx context.Context, c *Client) {
 		if !isIdle {
 			continue
 		}
-		if !c.probe(ctx, b) || b.tokenExpires() {
+		if !c.probe(ctx, b) || b.tokenExpiresSoon() {
 			select {
 			case k.mustEnd <- b.id:
 			default: // the writer is not waiting for its body or its turn
@@ -43,7 +44,8 @@ func (k *keepAlive) run(ctx context.Context, c *Client) {
 }
 
 // probe reports whether b can stay open: no datanode is stopping, and the container is not closing. It ignores other
-// failures, which may be over at the next write. Its answers do not show that a disk works, so probe is not a call.
+// failures, which may be over at the next write. An answer to a probe does not show that a disk works, so probe
+// bypasses newCall, which would count the answer as progress.
 func (c *Client) probe(ctx context.Context, b *openBlock) bool {
 	ctx, cancel := context.WithTimeout(ctx, probeEvery)
 	defer cancel()
@@ -85,7 +87,7 @@ func (w *writer) nextChunk(source *bodySource) (*chunk, error) {
 			}
 			overdue = w.whenSlow(size)
 		case id := <-w.alive.mustEnd:
-			if err := w.interruptIfOpen(id); err != nil {
+			if err := w.endBlockIfOpen(id); err != nil {
 				return nil, err
 			}
 		case <-w.ctx.Done():
@@ -94,10 +96,10 @@ func (w *writer) nextChunk(source *bodySource) (*chunk, error) {
 	}
 }
 
-// interruptIfOpen commits a block that cannot wait for its next bytes, unless the block has ended already.
-func (w *writer) interruptIfOpen(id *commonpb.BlockID) error {
+// endBlockIfOpen commits a block that cannot wait for its next bytes, unless the block has ended already.
+func (w *writer) endBlockIfOpen(id *commonpb.BlockID) error {
 	if w.cur == nil || w.cur.id != id {
 		return nil
 	}
-	return w.interrupt()
+	return w.endBlockEarly()
 }

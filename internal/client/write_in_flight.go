@@ -49,6 +49,7 @@ type reservation struct {
 // grow adds n bytes. It returns ozerr.QuotaExceeded if too many are in flight then.
 func (r *reservation) grow(ctx context.Context, n int64) (err error) {
 	r.total += n
+	// While all uploads together hold few uncommitted bytes, om is not asked for the quotas.
 	if r.c.inFlight.total.Add(n) <= uncheckedBytes {
 		return nil
 	}
@@ -59,6 +60,7 @@ func (r *reservation) grow(ctx context.Context, n int64) (err error) {
 	}
 	r.charged += n
 	for scope, quota := range r.quotas { // no early return, because release subtracts r.charged from every scope
+		// The limit is a multiple of the quota, to allow for encryption and for a retry beside a broken upload.
 		if uint64(r.c.inFlight.charge(scope, n))/inFlightPerQuota > quota {
 			err = ozerr.New(ozerr.QuotaExceeded, "the uploads in progress exceed a quota of %d bytes", quota)
 		}

@@ -33,8 +33,8 @@ type lease struct {
 	knownSlow     []string // the nodes that were slow when om chose the replicas
 }
 
-// tokenExpires reports whether the block must be committed now, while its token is still valid.
-func (l *lease) tokenExpires() bool { return !l.ends.IsZero() && time.Now().After(l.ends) }
+// tokenExpiresSoon reports whether the block must be committed now, while its token is still valid.
+func (l *lease) tokenExpiresSoon() bool { return !l.ends.IsZero() && time.Now().After(l.ends) }
 
 // blockKind says how a block is to be stored. Blocks of different kinds are in different containers.
 type blockKind struct {
@@ -76,6 +76,7 @@ func (p *leasePool) take(ctx context.Context, kind blockKind) (lease, error) {
 		}
 		if fetch.err != nil {
 			failures++
+			// Only unusable leases are worth another request: their container may have closed while om was being asked.
 			if fetch.err != errNoUsableLease || failures == p.c.cfg.Attempts {
 				return lease{}, fetch.err
 			}
@@ -135,6 +136,7 @@ func (p *leasePool) usable(l lease, now time.Time) bool {
 	if !slices.Equal(l.knownSlow, p.c.Outliers().Slow()) {
 		return false
 	}
+	// Datanodes that have failed recently are accepted only if om had no lease without them.
 	return l.onFailedNodes || !slices.ContainsFunc(l.replicas, p.c.health.hasFailed)
 }
 
@@ -188,7 +190,7 @@ func (p *leasePool) allocate(ctx context.Context, kind blockKind, count int) ([]
 		if err == nil {
 			return leases, nil
 		}
-		if err == errNoUsableLease && p.isOutdated(op) {
+		if err == errNoUsableLease && p.isOutdated(op) { // ask again, with the failures that became known meanwhile
 			return p.allocate(ctx, kind, count)
 		}
 		mayNeedFailedNodes := isAnyOf(err, ozerr.Unavailable, ozerr.Timeout, ozerr.DiskFull)

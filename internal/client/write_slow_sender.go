@@ -30,7 +30,8 @@ func (m *uploadMemory) release() {
 	m.turn.Release()
 }
 
-// nextChunkSize returns the size of the next chunk. A slow upload first waits for its turn.
+// nextChunkSize returns how many bytes to read from the body next: a whole chunk, or only one checksum unit. A slow
+// upload has given up its reserved memory, so it reads single units, and first waits for their memory.
 func (w *writer) nextChunkSize(source *bodySource) (_ int, err error) {
 	size := source.chunkSize()
 	unit := min(size, usualUnit)
@@ -38,17 +39,19 @@ func (w *writer) nextChunkSize(source *bodySource) (_ int, err error) {
 		load := w.c.uploads.Stats()
 		// While memory is short, the first chunk is read in units, because the speed of the sender is unknown.
 		beginsInUnits := source.delivered == 0 && load.Used > load.Capacity/2
-		continuesInUnits := source.delivered%int64(size) != 0
+		continuesInUnits := source.delivered%int64(size) != 0 // until the units add up to a whole chunk
 		if beginsInUnits || continuesInUnits {
 			return unit, nil
 		}
 		return size, nil
 	}
-	if w.bytes == 0 { // all bytes of the last turn are stored, so give up its memory and queue again
+	if w.waitingBytes == 0 { // all bytes of the last turn are stored, so give up its memory and queue again
 		w.memory.turn.Release()
 		w.memory.reserved.Shrink(source.overhead())
 		need := unit
-		if w.cur != nil && w.cur.striped() { // more than three copies are stripes of one cell
+		// A slow upload is stored in copies. But more than three copies are written as stripes with one data cell, and
+		// the units must then be collected until they fill that cell.
+		if w.cur != nil && w.cur.striped() {
 			need = size
 		}
 		class := fairqueue.Class{User: w.class.User, Small: true, Slow: true}
@@ -77,11 +80,11 @@ func (w *writer) giveWay(source *bodySource, size int) error {
 	// Without the memory for a stripe, the rest of the body goes into new blocks with copies, as small objects do.
 	w.kind.small = true
 	if w.cur != nil && w.cur.scheme.Data > 1 {
-		if err := w.interrupt(); err != nil {
+		if err := w.endBlockEarly(); err != nil {
 			return err
 		}
 	}
 	err := w.flush()
-	w.memory.reserved.Shrink(source.overhead() + chunkMemory(size) + int64(w.bytes))
+	w.memory.reserved.Shrink(source.overhead() + chunkMemory(size) + int64(w.waitingBytes))
 	return err
 }

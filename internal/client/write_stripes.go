@@ -27,7 +27,7 @@ func (l *lease) shardOf(node *commonpb.Node) uint32 {
 
 // waitsForStripe reports whether to keep collecting until the waiting bytes fill a stripe.
 func (w *writer) waitsForStripe() bool {
-	return !w.last && w.bytes < min(w.cur.stripeSize(), int(w.cur.size-w.cur.off))
+	return !w.last && w.waitingBytes < min(w.cur.stripeSize(), int(w.cur.size-w.cur.off))
 }
 
 // stripe prepares the write of n waiting bytes as one stripe: a cell and a request for each shard of b. It updates the
@@ -35,7 +35,9 @@ func (w *writer) waitsForStripe() bool {
 func (w *writer) stripe(b *openBlock, n int, commit bool) (outgoing, error) {
 	length := b.off + uint64(n)
 	rest := n
-	for _, part := range w.waiting { // only the last part of a block can end within a unit
+	// Append the checksum of each unit of the n bytes. The parts can be summed one by one, because only the last part
+	// of a block can end within a unit.
+	for _, part := range w.waiting {
 		part = part[:min(rest, len(part))]
 		b.sums = crc32c.Units(b.sums, part, stripe.Unit)
 		rest -= len(part)
@@ -63,7 +65,7 @@ func (w *writer) stripe(b *openBlock, n int, commit bool) (outgoing, error) {
 		}
 		reqs[i] = w.request(b, stripe.CellsLength(b.scheme, b.off), &pieces[i], data, commit)
 		reqs[i].Shard = uint32(b.scheme.Shard(i))
-		reqs[i].Truncate = n == 0
+		reqs[i].Truncate = n == 0 // a commit without data drops the bytes after the acknowledged length
 	}
 	b.pieces = pieces
 	out.to = func(node *commonpb.Node) (*dnpb.WriteRequest, []byte) {
@@ -85,6 +87,7 @@ func (w *writer) cut(s Scheme, n int, trailer []byte) (out outgoing, cells [][]b
 			ch.hold()
 		}
 	}
+	// The remaining cells need new memory: the parity cells, and also the data cells unless the chunks serve as such.
 	size := int(stripe.CellsLength(s, uint64(n))) + len(trailer)
 	if n > 0 { // a trailer alone skips the queue, because a stopping datanode does not wait long for the commit
 		out.memory, err = w.c.inTransit.Acquire(w.ctx, w.class, int64(s.Shards()-len(cells))*chunkMemory(size))

@@ -16,7 +16,7 @@ const uploadTurn = 2 * time.Second
 // turnIsOver reports whether the upload should yield its reservation now. It can do so only between two stripes, when
 // it holds no chunk. A slow upload has given up its reservation already.
 func (w *writer) turnIsOver(source *bodySource) bool {
-	holdsChunks := w.bytes != 0 || len(source.borrowed) > 0
+	holdsChunks := w.waitingBytes != 0 || len(source.borrowed) > 0
 	if w.memory.slow || holdsChunks {
 		return false
 	}
@@ -38,7 +38,7 @@ func (w *writer) awaitNextTurn(source *bodySource) error {
 			w.memory.since = time.Now()
 			return nil
 		case id := <-w.alive.mustEnd:
-			if err := w.interruptIfOpen(id); err != nil {
+			if err := w.endBlockIfOpen(id); err != nil {
 				return err
 			}
 		}

@@ -89,7 +89,7 @@ func (c *Client) refused(blocks []*commonpb.Block, err error) error {
 // release reports blocks that no object will own to om, in the background, so that their space
 // is freed. Blocks that are not reported are found when their container is fenced.
 func (c *Client) release(blocks []*commonpb.Block) {
-	if !c.unused.add(blocks) {
+	if mustStart := c.unused.add(blocks); !mustStart { // a running goroutine reports them, or none were queued
 		return
 	}
 	c.wg.Go(func() {

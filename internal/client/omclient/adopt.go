@@ -17,23 +17,23 @@ import (
 func (c *Client) AdoptDatanodes(ctx context.Context, op *ompb.AdoptDatanodes) (*ompb.Adoption, error) {
 	var leader *rpc.Client
 	var refusal error
-	latest := uint64(0)
+	latest := uint64(0) // the id of the chosen leader's recovery; an om that was never recovered has 0
 	code := ozerr.NotLeader
-	for _, o := range c.given {
+	for _, o := range c.configured {
 		asking, cancel := context.WithTimeout(ctx, c.opts.AttemptTimeout)
-		info, err := askGroup(asking, o.beats.Call)
+		info, err := askGroup(asking, o.anyClusterRPC.Call)
 		cancel()
 		if errors.Is(err, ozerr.AdminKeyRefused) {
 			refusal = err
 		}
-		if info.GetLeader() != "" {
+		if info.GetLeader() != "" { // some om leads, so waiting for an election would not help
 			code = ozerr.InvalidRequest
 		}
 		leads := err == nil && info.GetLeader() == info.GetId()
 		anyLeaderWillDo := op.WithoutDatanodes && leader == nil
 		isCandidate := info.GetRecovery() > latest || anyLeaderWillDo
 		if leads && isCandidate {
-			leader = o.beats
+			leader = o.anyClusterRPC
 			latest = info.Recovery
 		}
 	}

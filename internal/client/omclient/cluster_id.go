@@ -24,11 +24,11 @@ import (
 
 // choice is the cluster that a client belongs to.
 type choice struct {
-	cluster string
-	most    bool // more than half of the configured oms belong to it
-	final   bool
-	since   time.Time // when the client chose the cluster
-	at      time.Time // when the oms were asked last
+	cluster     string
+	hasMajority bool // more than half of the configured oms belong to it
+	final       bool
+	since       time.Time // when the client chose the cluster
+	at          time.Time // when the oms were asked last
 }
 
 const (
@@ -41,14 +41,15 @@ func (c *Client) Join(cluster string) { c.choose(&choice{cluster: cluster, final
 
 // Cluster returns the id of the cluster whose oms the client uses.
 func (c *Client) Cluster(ctx context.Context) (string, error) {
-	now := c.choice.Load()
-	if now == nil {
+	current := c.choice.Load()
+	if current == nil {
 		return c.findCluster(ctx)
 	}
-	if !now.final && time.Since(now.at) > askAgain {
-		c.confirmCluster(now)
+	// An early choice may be wrong, because some oms may have been down. It is used while they are asked again.
+	if !current.final && time.Since(current.at) > askAgain {
+		c.confirmCluster(current)
 	}
-	return now.cluster, nil
+	return current.cluster, nil
 }
 
 // findCluster asks the oms for their cluster. Concurrent callers wait for one response.
@@ -57,8 +58,8 @@ func (c *Client) findCluster(ctx context.Context) (string, error) {
 		return "", ozerr.Ended(ctx, "finding the cluster of the metadata servers")
 	}
 	defer c.choosing.Unlock()
-	if now := c.choice.Load(); now != nil {
-		return now.cluster, nil
+	if current := c.choice.Load(); current != nil {
+		return current.cluster, nil
 	}
 	next, err := c.askCluster(ctx)
 	if err != nil {
@@ -73,7 +74,7 @@ func (c *Client) confirmCluster(old *choice) {
 	// Only the caller who succeeds in updating the time asks, so concurrent requests cause one round of questions.
 	waiting := *old
 	waiting.at = time.Now()
-	if !c.choice.CompareAndSwap(old, &waiting) || !c.begin() {
+	if !c.choice.CompareAndSwap(old, &waiting) || !c.addWorkUnlessClosed() {
 		return
 	}
 	go func() {
@@ -87,14 +88,14 @@ func (c *Client) confirmCluster(old *choice) {
 // served notes that the cluster has answered a request. That makes the choice final, if most oms belong to the cluster
 // and the trial period is over.
 func (c *Client) served() {
-	now := c.choice.Load()
-	mayBecomeFinal := !now.final && now.most
-	if !mayBecomeFinal || time.Since(now.since) < trial {
+	current := c.choice.Load()
+	mayBecomeFinal := !current.final && current.hasMajority
+	if !mayBecomeFinal || time.Since(current.since) < trial {
 		return
 	}
-	next := *now
+	next := *current
 	next.final = true
-	c.choice.CompareAndSwap(now, &next)
+	c.choice.CompareAndSwap(current, &next)
 }
 
 // outranks reports whether ch is better founded than next.
@@ -102,8 +103,8 @@ func (ch *choice) outranks(next *choice) bool {
 	if ch.final {
 		return true
 	}
-	nextIsWeak := !next.most && !next.final
-	return ch.most && nextIsWeak
+	nextIsWeak := !next.hasMajority && !next.final
+	return ch.hasMajority && nextIsWeak
 }
 
 // choose uses next from now on, unless the present choice is better founded. If that changes the cluster, all
@@ -183,8 +184,8 @@ func (c *Client) askCluster(ctx context.Context) (*choice, error) {
 		info *ompb.GroupInfo
 		err  error
 	}
-	responses := make(chan response, len(c.given))
-	for _, o := range c.given {
+	responses := make(chan response, len(c.configured))
+	for _, o := range c.configured {
 		asking.Go(func() {
 			om := rpc.NewClient(o.addr, c.opts.RPC) // closed at once, because the response is rarely needed again
 			info, err := askGroup(ctx, om.Call)
@@ -194,7 +195,7 @@ func (c *Client) askCluster(ctx context.Context) (*choice, error) {
 	}
 	var all []*ompb.GroupInfo
 	var failed []error
-	for range c.given {
+	for range c.configured {
 		a := <-responses
 		if a.err != nil {
 			failed = append(failed, a.err)
@@ -204,8 +205,8 @@ func (c *Client) askCluster(ctx context.Context) (*choice, error) {
 			defer time.AfterFunc(c.opts.SuspectAfter, cancel).Stop()
 		}
 		all = append(all, a.info)
-		if id, oms := ompb.MainCluster(all); id != "" && oms > len(c.given)/2 {
-			return &choice{cluster: id, most: true, since: time.Now(), at: time.Now()}, nil
+		if id, oms := ompb.MainCluster(all); id != "" && oms > len(c.configured)/2 {
+			return &choice{cluster: id, hasMajority: true, since: time.Now(), at: time.Now()}, nil
 		}
 	}
 	return c.chooseWithoutMajority(all, failed)
@@ -214,13 +215,15 @@ func (c *Client) askCluster(ctx context.Context) (*choice, error) {
 // chooseWithoutMajority decides when no cluster has more than half of the configured oms. all holds the responses of
 // the oms, and failed the errors of those that have not answered.
 func (c *Client) chooseWithoutMajority(all []*ompb.GroupInfo, failed []error) (*choice, error) {
+	// id is the cluster with the most oms, and oms is their number. id is "" after a tie, or if no om has a cluster.
 	id, oms := ompb.MainCluster(all)
+	// A recovery is the operator's decision that an om continues without the others.
 	needsMajority := c.opts.Majority && !recovered(all, id)
 	switch {
 	case id != "" && needsMajority:
 		return nil, ozerr.New(ozerr.NotLeader,
 			"%d of the %d configured metadata servers must belong to the same cluster, and %d of them do: %s",
-			len(c.given)/2+1, len(c.given), oms, "start the others, or correct their addresses")
+			len(c.configured)/2+1, len(c.configured), oms, "start the others, or correct their addresses")
 	case id != "":
 		return &choice{cluster: id, since: time.Now(), at: time.Now()}, nil
 	case oms > 0:

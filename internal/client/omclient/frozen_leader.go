@@ -19,7 +19,7 @@ const leaderTimeout = 500 * time.Millisecond
 func (c *Client) try(ctx context.Context, o *OM, req *ompb.Request) (*ompb.Response, error) {
 	ctx, cancel := c.attemptContext(ctx, o)
 	defer cancel()
-	if len(c.given) == 1 {
+	if len(c.configured) == 1 {
 		return o.Submit(ctx, req)
 	}
 	ctx, abandon := context.WithCancelCause(ctx)
@@ -36,7 +36,7 @@ func (c *Client) try(ctx context.Context, o *OM, req *ompb.Request) (*ompb.Respo
 // suspect asks the other oms for the leader until ctx ends. If they follow another leader than
 // o, it abandons the attempt.
 func (c *Client) suspect(ctx context.Context, o *OM, abandon context.CancelCauseFunc) {
-	if !c.begin() {
+	if !c.addWorkUnlessClosed() {
 		return
 	}
 	defer c.wg.Done()
@@ -52,8 +52,8 @@ func (c *Client) suspect(ctx context.Context, o *OM, abandon context.CancelCause
 	}
 }
 
-// begin registers a goroutine for which Close waits. It returns false if Close has been called.
-func (c *Client) begin() bool {
+// addWorkUnlessClosed registers a goroutine for which Close waits. It returns false if Close has been called.
+func (c *Client) addWorkUnlessClosed() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
@@ -75,9 +75,9 @@ func (c *Client) leaderBeside(ctx context.Context, o *OM) string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
-	responses := make(chan *ompb.GroupInfo, len(c.given))
+	responses := make(chan *ompb.GroupInfo, len(c.configured))
 	asked := 0
-	for _, other := range c.given {
+	for _, other := range c.configured {
 		if other == o {
 			continue
 		}

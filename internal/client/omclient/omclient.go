@@ -54,8 +54,8 @@ func (o Options) withDefaults() Options {
 // Client submits requests to the leader of one or several oms. It implements client.Submitter.
 // It is safe for concurrent use.
 type Client struct {
-	opts  Options
-	given []*OM // as configured
+	opts       Options
+	configured []*OM
 
 	choice   atomic.Pointer[choice] // nil until an om has answered
 	choosing ticks.Mutex            // held by findCluster
@@ -64,7 +64,7 @@ type Client struct {
 	ctx    context.Context    // ends with Close
 	cancel context.CancelFunc
 	mu     sync.Mutex
-	all    []*OM // given, and those learned from hints
+	all    []*OM // configured, and those learned from hints
 	closed bool
 	wg     sync.WaitGroup // goroutines of suspect and confirmCluster
 
@@ -80,10 +80,10 @@ type Client struct {
 
 // OM is one om, which may be the leader or not.
 type OM struct {
-	addr   string
-	client *Client
-	rpc    atomic.Pointer[rpc.Client] // refuses an om of another cluster
-	beats  *rpc.Client                // for heartbeats, which contain the cluster
+	addr          string
+	client        *Client
+	rpc           atomic.Pointer[rpc.Client] // refuses an om of another cluster
+	anyClusterRPC *rpc.Client                // for heartbeats, which contain the cluster
 }
 
 // New returns a client of the oms at addrs (host:port). It connects when first used.
@@ -94,21 +94,21 @@ func New(addrs []string, o Options) (*Client, error) {
 	c := &Client{opts: o.withDefaults()}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	for _, a := range addrs {
-		c.given = append(c.given, c.newOM(a))
+		c.configured = append(c.configured, c.newOM(a))
 	}
-	c.all = slices.Clone(c.given)
-	c.leader.Store(c.given[0])
+	c.all = slices.Clone(c.configured)
+	c.leader.Store(c.configured[0])
 	return c, nil
 }
 
 func (c *Client) newOM(addr string) *OM {
-	o := &OM{addr: addr, client: c, beats: rpc.NewClient(addr, c.opts.RPC)}
+	o := &OM{addr: addr, client: c, anyClusterRPC: rpc.NewClient(addr, c.opts.RPC)}
 	o.rpc.Store(o.connect())
 	return o
 }
 
 // OMs returns the configured oms. A datanode sends heartbeats to each of them.
-func (c *Client) OMs() []*OM { return slices.Clone(c.given) }
+func (c *Client) OMs() []*OM { return slices.Clone(c.configured) }
 
 // Close closes the connections. Running requests fail.
 func (c *Client) Close() error {
@@ -119,7 +119,7 @@ func (c *Client) Close() error {
 	c.cancel()
 	var errs []error
 	for _, o := range all {
-		errs = append(errs, o.rpc.Load().Close(), o.beats.Close())
+		errs = append(errs, o.rpc.Load().Close(), o.anyClusterRPC.Close())
 	}
 	c.wg.Wait()
 	return errors.Join(errs...)
@@ -131,7 +131,7 @@ func (o *OM) Addr() string { return o.addr }
 // Heartbeat sends a heartbeat to this om. It does not retry, because the next heartbeat follows soon.
 func (o *OM) Heartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
 	var response dnpb.HeartbeatResponse
-	if err := o.beats.Call(ctx, "om.Heartbeat", hb, &response); err != nil {
+	if err := o.anyClusterRPC.Call(ctx, "om.Heartbeat", hb, &response); err != nil {
 		return nil, err
 	}
 	return &response, nil

@@ -38,6 +38,7 @@ func (c *Client) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 			c.served()
 			return resp, nil
 		}
+		// A refused admin key is final only if at least half of the oms refuse it: a single om may have a wrong key.
 		if !wantsRetry(err, repeatable) && !refusers.areMinority(c, target, err) {
 			return nil, err
 		}
@@ -49,7 +50,7 @@ func (c *Client) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 		}
 		leader := c.hinted(err)
 		if errors.Is(err, ozerr.NotLeader) && time.Since(began) > c.progressInterval() {
-			c.watchElection(ctx, target, leader)
+			c.watchElection(ctx, target, leader) // callers wait longer if a slow disk delays the election
 		}
 		if leader != nil {
 			target = leader
@@ -80,7 +81,7 @@ func (r *keyRefusers) areMinority(c *Client, om *OM, err error) bool {
 	if !slices.Contains(*r, om) {
 		*r = append(*r, om)
 	}
-	return 2*len(*r) < len(c.given)
+	return 2*len(*r) < len(c.configured)
 }
 
 // mayRepeat reports whether a request whose outcome is unknown may be sent again, because om
@@ -112,6 +113,7 @@ func neverSent(err error) bool {
 
 // giveUp returns the error for the caller when the time is up. It contains the last response of an
 // om, if there was one.
+// last is the most telling error of the attempts so far, or nil, and err is that of the final attempt.
 func giveUp(ctx context.Context, last, err error) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return &ozerr.Error{Code: ozerr.Canceled,
@@ -145,7 +147,7 @@ func (c *Client) hinted(err error) *OM {
 			return o
 		}
 	}
-	if c.closed || len(c.all) >= len(c.given)+maxHints {
+	if c.closed || len(c.all) >= len(c.configured)+maxHints {
 		return nil
 	}
 	o := c.newOM(e.Detail)
@@ -156,7 +158,7 @@ func (c *Client) hinted(err error) *OM {
 // next returns the om to try after failed: the next one in turn, or the leader that another
 // request has found in the meantime.
 func (c *Client) next(failed *OM) *OM {
-	next := c.given[(slices.Index(c.given, failed)+1)%len(c.given)]
+	next := c.configured[(slices.Index(c.configured, failed)+1)%len(c.configured)]
 	if c.leader.CompareAndSwap(failed, next) {
 		return next
 	}

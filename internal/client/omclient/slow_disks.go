@@ -39,8 +39,9 @@ func (c *Client) progressInterval() time.Duration { return c.opts.AttemptTimeout
 // attemptContext returns the context for one attempt at o. The attempt gets another AttemptTimeout as long as a slow
 // disk has made progress within the Budget, because a repetition would have to wait for the log all over again.
 func (c *Client) attemptContext(ctx context.Context, o *OM) (context.Context, context.CancelFunc) {
-	// The context ends one interval after the time that the callback returns. So the callback returns the present until
-	// lastInterval, when the attempt's last interval begins, and is thereby called once in each interval.
+	// The oms must be asked for progress several times during an attempt. So the timeout is only one progressInterval:
+	// when it expires, WithTimeout calls the callback, and starts it again from the returned time. Returning the
+	// present thus grants another interval. No time after lastInterval is returned, which ends the attempt.
 	lastInterval := time.Now().Add(c.opts.AttemptTimeout - c.progressInterval())
 	return diskprogress.WithTimeout(ctx, c.progressInterval(), func(ctx context.Context) time.Time {
 		if time.Since(c.progressBehind(ctx, o)) < c.opts.Budget {
@@ -60,7 +61,7 @@ func (c *Client) progressBehind(ctx context.Context, o *OM) time.Time {
 		return c.opts.Progress()
 	}
 	p := &c.progress
-	if !c.begin() {
+	if !c.addWorkUnlessClosed() {
 		return time.Time{}
 	}
 	defer c.wg.Done()
@@ -88,7 +89,7 @@ func (c *Client) watchElection(ctx context.Context, o, named *OM) {
 			c.noteProgress(last)
 		}
 	case o: // o is handing over its leadership, and waits for the disk of its successor
-		c.progressBehind(ctx, o)
+		c.progressBehind(ctx, o) // also notes the progress
 	}
 }
 
@@ -98,16 +99,17 @@ func (c *Client) noteProgress(at time.Time) {
 	}
 }
 
-// askForProgress asks all oms, because a leader also waits for the disks of its followers. Their progress does not
-// count if the leader is silent, or is of a release that does not know the question.
+// askForProgress returns when a slow disk of any om last made progress. It asks all oms, because a leader also waits
+// for the disks of its followers. It returns the zero time if the leader is silent, or is of a release that does not
+// know the question.
 func (c *Client) askForProgress(leader *OM) time.Time {
 	own, err := leader.slowProgress()
 	if err != nil {
 		return time.Time{}
 	}
-	others := make([]time.Time, len(c.given))
+	others := make([]time.Time, len(c.configured))
 	var asked sync.WaitGroup
-	for i, o := range c.given {
+	for i, o := range c.configured {
 		if o != leader {
 			asked.Go(func() { others[i], _ = o.slowProgress() }) // an error means no progress
 		}

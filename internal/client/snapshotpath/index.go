@@ -19,7 +19,7 @@ func IsIndex(ctx context.Context, s Store, bucket client.BucketRef, o client.Lis
 	if !below || strings.Contains(rest, "/") {
 		return false, nil
 	}
-	if own, err := stored(ctx, s, bucket, o.Prefix); own || err != nil {
+	if isOrdinary, err := hasStoredKeys(ctx, s, bucket, o.Prefix); isOrdinary || err != nil {
 		return false, err
 	}
 	if o.Delimiter == "/" || beginsAtFolder(o) {
@@ -38,6 +38,8 @@ func beginsAtFolder(o client.ListOptions) bool {
 // Index returns a page of a listing for which IsIndex is true. The error is ozerr.InvalidRequest if the listing has
 // another delimiter than "/", or has none and begins at a folder.
 func Index(ctx context.Context, s Store, bucket client.BucketRef, o client.ListOptions) (client.Listing, error) {
+	// goofys tries to read a folder by listing its parent from that folder on. That listing is refused, because the
+	// folder of a time would seem to be empty.
 	wantsKeys := o.Delimiter == "" && !beginsAtFolder(o)
 	if o.Delimiter != "/" && !wantsKeys {
 		return client.Listing{}, ozerr.New(ozerr.InvalidRequest,
@@ -58,7 +60,8 @@ func Index(ctx context.Context, s Store, bucket client.BucketRef, o client.ListO
 }
 
 // folders returns a page of the folders in Root: those of the snapshots in names, and a time if the prefix is one.
-// Without snapshots it has the present second, because mounts take a folder without entries for a missing one.
+// Without snapshots it lists a folder for the current time, because tools that mount a bucket would take an empty Root
+// for a missing one.
 func folders(names []string, o client.ListOptions) client.Listing {
 	isFirstPageOfRoot := o.Prefix == Root && o.After == ""
 	if _, err := time.Parse(time.RFC3339, strings.TrimPrefix(o.Prefix, Root)); err == nil {

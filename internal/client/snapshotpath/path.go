@@ -34,12 +34,13 @@ type Folder struct {
 
 // Of returns the folder of the past that a key or a prefix is in, or the zero value. Reads in it fail if
 // the bucket does not have that point in time.
+// A folder that has stored objects of its own is an ordinary folder.
 func Of(ctx context.Context, s Store, bucket client.BucketRef, key string) (Folder, error) {
 	f := parse(key)
 	if f.Prefix == "" {
 		return f, nil
 	}
-	if own, err := stored(ctx, s, bucket, f.Prefix); own || err != nil {
+	if isOrdinary, err := hasStoredKeys(ctx, s, bucket, f.Prefix); isOrdinary || err != nil {
 		return Folder{}, err
 	}
 	if time.Until(f.At.Time) > clockSkew { // it would be a second name for the present
@@ -61,9 +62,9 @@ func parse(key string) Folder {
 	return Folder{}
 }
 
-// stored reports whether keys with the prefix are stored. It is also true for a missing bucket, so that the ordinary
-// operation follows and reports the error.
-func stored(ctx context.Context, s Store, bucket client.BucketRef, prefix string) (bool, error) {
+// hasStoredKeys reports whether keys with the prefix are stored. It is also true for a missing bucket, so that the
+// ordinary operation follows and reports the error.
+func hasStoredKeys(ctx context.Context, s Store, bucket client.BucketRef, prefix string) (bool, error) {
 	page, err := s.ListVersions(ctx, bucket, client.VersionListOptions{Prefix: prefix, Limit: 1})
 	if errors.Is(err, ozerr.BucketNotFound) || errors.Is(err, ozerr.VolumeNotFound) {
 		return true, nil
@@ -151,9 +152,11 @@ func CheckDelete(ctx context.Context, s Store, bucket client.BucketRef, keys []c
 
 // exists reports whether f shows a time or a snapshot.
 func (f Folder) exists(ctx context.Context, s Store, bucket client.BucketRef) (bool, error) {
-	if own, err := stored(ctx, s, bucket, f.Prefix); own || err != nil {
+	if isOrdinary, err := hasStoredKeys(ctx, s, bucket, f.Prefix); isOrdinary || err != nil {
 		return false, err
 	}
+	// Every time has a folder. The names that schedules use count even before their snapshots exist, because an object
+	// in such a folder would hide the future snapshot.
 	if f.At.Snapshot == "" || Scheduled(f.At.Snapshot) {
 		return true, nil
 	}
