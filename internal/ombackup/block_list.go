@@ -53,7 +53,7 @@ func WriteBlocks(w io.Writer, blocks iter.Seq2[uint64, *ompb.ContainerBlock]) er
 		last = b.Local
 	}
 	endPage()
-	out.WriteByte(0)
+	out.WriteByte(0) // the container id 0 ends the list
 	return out.Flush()
 }
 
@@ -83,6 +83,7 @@ func (p BlockPage) Blocks() []Block {
 	blocks := make([]Block, 0, len(p.encoded)/smallestEntry)
 	var local uint64
 	for rest := p.encoded; len(rest) > 0; {
+		// An entry has the difference to the previous block's id, the length, and the checksum.
 		step, n := binary.Uvarint(rest)
 		rest = rest[n:]
 		length, n := binary.Uvarint(rest)

@@ -54,7 +54,7 @@ func Newest(dir string) (c Chain, err error) {
 		return c, cmp.Or(err, ErrNeedsBase)
 	}
 	for _, f := range all {
-		if f.Format == 0 { // this base may have been the newest
+		if f.Format == 0 { // without its header, it is unknown whether this base is the newest
 			return c, damaged(f.Path, fmt.Errorf("its header is unreadable, so %w", ErrNeedsBase))
 		}
 	}
@@ -136,6 +136,7 @@ func chainTo(path string) ([]string, error) {
 		return []string{path}, err
 	}
 	files, err := chainOf(base)
+	// If the listing has failed before it reached the file, end is -1, and only the error is returned.
 	if end := slices.Index(files, full); end >= 0 || err != nil {
 		return files[:end+1], err
 	}

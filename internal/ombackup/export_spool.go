@@ -178,6 +178,7 @@ func (s *Spool) begin(ctx context.Context, req *ompb.GetBackup) (string, error) 
 
 // recent returns the id of a backup that was created for another caller and is recent enough for
 // this one, or "".
+// It counts the caller as a reader of that backup.
 func (s *Spool) recent(req *ompb.GetBackup) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -210,6 +211,7 @@ func (s *Spool) tidy(needless func(*spooled) bool) error {
 		return err
 	}
 	for _, e := range entries {
+		// The name of a file is its id and Suffix.
 		if id := e.Name()[:max(len(e.Name())-len(Suffix), 0)]; s.files[id] == nil {
 			if err := os.Remove(filepath.Join(s.dir, e.Name())); err != nil {
 				return err
@@ -229,7 +231,7 @@ func (s *Spool) Tidy() error {
 		return nil
 	}
 	select {
-	case s.making <- struct{}{}:
+	case s.making <- struct{}{}: // a lock: tidy would delete the unfinished file of a running export
 		defer func() { <-s.making }()
 		return s.tidy(isIdle)
 	default:

@@ -130,6 +130,7 @@ func Stream(ctx context.Context, om Source, want *ompb.GetBackup) (Header, io.Re
 	if err != nil || first.GetId() == "" {
 		return Header{}, nil, err
 	}
+	// The end of the file, with its length and checksum, is cut off, because it is no part of the compressed stream.
 	in := bufio.NewReader(io.LimitReader(&parts{ctx: ctx, om: om, last: first}, int64(first.Size)-endSize))
 	h, err := readHeader(in)
 	if err != nil {
@@ -151,6 +152,7 @@ type parts struct {
 	offset uint64
 }
 
+// Read returns the rest of the last part, and fetches the next part from om when that is used up.
 func (p *parts) Read(b []byte) (int, error) {
 	if len(p.last.GetData()) == 0 {
 		id := p.last.GetId()

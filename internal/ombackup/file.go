@@ -70,14 +70,16 @@ type Churn struct {
 	LiveBytes uint64        // of the objects of all included buckets
 }
 
-// Write writes a backup. export writes its stream.
+// Write writes a backup file: the magic, the header with its length, the compressed stream that export writes, and an
+// end with the length and the checksum of all that.
 func Write(w io.Writer, h Header, export func(io.Writer) error) error {
 	h.Format = dataformat.Version
 	head, err := json.Marshal(h)
 	if err != nil {
 		return err
 	}
-	fields := head[1:] // without the opening brace, which headerSum adds again
+	// The checksum becomes the first field of the JSON: {"Format":...} turns into {"Sum":"...","Format":...}.
+	fields := head[1:]
 	head = append(headerSum(fields), fields...)
 	out := &summed{w: w}
 	head = append(binary.BigEndian.AppendUint32([]byte(magic), uint32(len(head))), head...)
@@ -219,6 +221,8 @@ func readHeaderOf(path string) (Header, error) {
 	return h, nil
 }
 
+// readHeader reads the start of a backup file: the magic, 4 bytes with the length of the header, and the header in
+// JSON. Its errors are worded to follow "not a complete backup: ".
 func readHeader(r io.Reader) (h Header, err error) {
 	var start [len(magic) + 4]byte
 	if _, err := io.ReadFull(r, start[:]); err != nil {

@@ -38,6 +38,7 @@ func List(dir string) (files []File, err error) {
 		files = append(files, f)
 		latest[f.Cluster] = i
 	}
+	// The indexes of different clusters cannot be compared, so the cluster with the latest date comes last.
 	slices.SortStableFunc(files, func(a, b File) int {
 		return cmp.Or(cmp.Compare(latest[a.Cluster], latest[b.Cluster]), cmp.Compare(a.Recovery, b.Recovery),
 			cmp.Compare(a.Index, b.Index))
@@ -109,14 +110,15 @@ func Find(path string) (found string, h Header, skipped []error, err error) {
 	return findInFolder(path)
 }
 
-// findInFolder is Find for a directory.
+// findInFolder returns the path and the header of the newest file in a directory up to which a base and its changes are
+// intact. skipped has the errors of damaged files that might have been newer.
 func findInFolder(path string) (found string, h Header, skipped []error, _ error) {
 	all, err := List(path)
 	if err != nil {
 		return "", h, nil, err
 	}
 	for _, f := range slices.Backward(all) {
-		files, unlisted := chainOf(f.Path)
+		files, listErr := chainOf(f.Path)
 		if found != "" {
 			// An older base can still win: its changes reach further until those of a new base have caught up.
 			end, err := readHeaderOf(files[len(files)-1])
@@ -127,7 +129,7 @@ func findInFolder(path string) (found string, h Header, skipped []error, _ error
 			}
 		}
 		last, reached, err := verifyChain(files)
-		if err = cmp.Or(err, unlisted); err != nil {
+		if err = cmp.Or(err, listErr); err != nil {
 			skipped = append(skipped, err)
 		}
 		isNewest := found == "" || reached.Index > h.Index
