@@ -39,7 +39,7 @@ func (s *Service) advanceCheck(ctx context.Context, w *Writer) {
 	}
 	select {
 	case <-s.checking.done:
-		s.checked = s.noteCheck(w, s.checking.check)
+		s.checkErr = s.noteCheck(w, s.checking.check)
 		s.stopCheck()
 	default:
 	}
@@ -63,7 +63,7 @@ func (s *Service) noteCheck(w *Writer, ended *check) error {
 		s.log.Error().Strs("files", c.MendedKeys).Msg("key files of the backup were damaged, and are written again")
 	}
 	if len(c.Damage) == 0 {
-		s.note(func() {
+		s.updateStatus(func() {
 			s.verified = w.verified
 			s.oldest = cmp.Or(c.Oldest, s.oldest)
 		})

@@ -34,12 +34,12 @@ func (s *Service) awaitRound(ctx context.Context, pause time.Duration) bool {
 // what it can, and brings the status up to date.
 func (s *Service) needsEarlyRound(ctx context.Context) bool {
 	w := s.writer.Load()
-	if w == nil {
+	if w == nil { // the repository is not open, and a round tries to open it
 		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeEvery/2)
 	defer cancel()
-	hadFailed := s.probed != nil
-	s.probed = w.repo.Probe(ctx)
-	return hadFailed || s.probed != nil
+	hadFailed := s.probeErr != nil
+	s.probeErr = w.repo.Probe(ctx)
+	return hadFailed || s.probeErr != nil
 }

@@ -40,12 +40,13 @@ func (p piece) sumsLength() uint64 {
 	return 4 * ((p.blockLength + unit - 1) / unit)
 }
 
-func (p piece) stored() uint64 { return p.sumsLength() + p.length() }
+func (p piece) storedSize() uint64 { return p.sumsLength() + p.length() }
 
 // appendPiece adds a piece at the end of a pack. The pieces must come in order. count is how many the pack has already.
 func appendPiece(pack *backuppb.Pack, p wanted, count int) {
 	n := len(pack.Runs)
 	sameContainer := n > 0 && pack.Runs[n-1].Container == p.container
+	// A run describes consecutive pieces of one container. It can only be decoded from its start, so it is kept short.
 	if !sameContainer || count%runPieces == 0 {
 		pack.Runs = append(pack.Runs,
 			&backuppb.Run{Container: p.container, First: p.local, Last: p.local, Offset: pack.Size})
@@ -56,8 +57,8 @@ func appendPiece(pack *backuppb.Pack, p wanted, count int) {
 	r.Pieces = binary.AppendUvarint(r.Pieces, p.number)
 	r.Crcs = append(r.Crcs, p.crc)
 	r.Last = p.local
-	r.Size += p.stored()
-	pack.Size += p.stored()
+	r.Size += p.storedSize()
+	pack.Size += p.storedSize()
 }
 
 // run is a run and its pack.
@@ -123,7 +124,7 @@ func (c *Catalog) pieces(container, first, last uint64) iter.Seq[located] {
 				piece: piece{container: container, local: r.First}, runs: runs, run: i, pack: r.pack, offset: r.Offset,
 			}
 			crcs := r.Crcs
-			for rest := r.Pieces; len(rest) > 0; at.offset += at.stored() { // decodes what appendPiece has written
+			for rest := r.Pieces; len(rest) > 0; at.offset += at.storedSize() { // decodes what appendPiece has written
 				at.local += takeUvarint(&rest)
 				at.blockLength = takeUvarint(&rest)
 				at.number = takeUvarint(&rest)

@@ -56,7 +56,7 @@ func TestCatalog(t *testing.T) {
 		for _, step := range []int{rapid.IntRange(2, 5).Draw(t, "step"), 1} {
 			addLacking(c, listOf(t, len(lengths), func(i int) uint64 { return lengths[i] * uint64(max(0, 1-i%step)) }),
 				func(p piece, pack *backuppb.Pack) {
-					if _, twice := want[p]; twice || pack.Size+p.stored() > packSize {
+					if _, twice := want[p]; twice || pack.Size+p.storedSize() > packSize {
 						t.Fatalf("%+v is sent twice, or does not fit", p)
 					}
 					want[p] = where{pack, pack.Size}

@@ -32,12 +32,12 @@ type Checked struct {
 // also due while rounds fail, because the repository may be full and need pruning.
 func (w *Writer) CheckDue() bool {
 	period := w.checkPeriod()
-	pause := min(w.checkPause, period/24)    // at most an hour for a daily check
-	if time.Since(w.checked).Abs() < pause { // Abs, because the clock may have been set back
+	pause := min(w.checkPause, period/24)       // at most an hour for a daily check
+	if time.Since(w.checkBegan).Abs() < pause { // Abs, because the clock may have been set back
 		return false
 	}
-	checkFailed := w.verified.Before(w.checked)
-	mayNeedPruning := w.failed && !w.last.Time.IsZero()
+	checkFailed := w.verified.Before(w.checkBegan)
+	mayNeedPruning := w.lastRoundFailed && !w.last.Time.IsZero()
 	if checkFailed || mayNeedPruning {
 		return true
 	}
@@ -83,7 +83,7 @@ func (w *Writer) Check(ctx context.Context) (Checked, error) {
 }
 
 func (w *Writer) beginCheck() *check {
-	w.checked = time.Now()
+	w.checkBegan = time.Now()
 	// Each check reads many packs, so the pause doubles until endCheck resets it after a success.
 	w.checkPause = min(max(2*w.checkPause, 30*time.Second), day)
 	w.checking = true
@@ -100,7 +100,7 @@ func (w *Writer) endCheck(c *check) (Checked, error) {
 	}
 	if c.passed {
 		w.verified = time.Now()
-		if !w.failed {
+		if !w.lastRoundFailed { // failing rounds make a check due all the time, so the pause must keep growing then
 			w.checkPause = 0
 		}
 	}
@@ -130,6 +130,7 @@ func (c *check) verifyAndPrune(ctx context.Context) (err error) {
 	if err == nil {
 		err = c.read(ctx, slices.Concat(c.sample(files), metadata))
 	}
+	// The errors of the listings can only be ErrHidden by now. Hidden files allow verifying, but not pruning.
 	if err = cmp.Or(err, pointsErr, packsErr); err != nil {
 		return err
 	}

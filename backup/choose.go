@@ -59,6 +59,7 @@ func Choose(ctx context.Context, repo *backend.Backend, all []Point, wish Wish) 
 	if err != nil {
 		return nil, nil, err
 	}
+	// Load the chosen point or, if it is damaged, the newest intact point before it.
 	point, damage, err := Newest(ctx, repo, points[:slices.Index(points, chosen)+1])
 	if err != nil || point == nil {
 		return nil, nil, cmp.Or(err, cmp.Or(damage...), ErrNoSuchPoint)
@@ -87,13 +88,16 @@ func chooseUpTo(points []Point, order succession, limit time.Time) (_ Point, war
 		warnings = append(warnings, errors.New(
 			"some restore points have a date in the future, so a clock is or was wrong"))
 	}
+	// youngest is the youngest lineage with a point up to the limit. The candidates are in the order of their lineages,
+	// youngest first.
 	var youngest, candidates []Point
 	for _, lineage := range slices.Backward(lineages(points)) {
 		for _, p := range lastUpTo(lineage, limit) {
 			if youngest == nil {
 				youngest = lineage
 			}
-			// If the point after p is beyond the limit but older than the youngest lineage, a clock was wrong.
+			// The point after p is dated after the limit. If the youngest lineage supersedes that point, it was written
+			// before a point that is dated up to the limit. Then a clock was wrong, and p may be what the user means.
 			misdated := slices.ContainsFunc(lineage, func(later Point) bool {
 				follows := later.serial > p.serial && !later.InFuture()
 				return follows && order.supersedes(youngest[0], later)
@@ -124,6 +128,7 @@ func chooseUpTo(points []Point, order succession, limit time.Time) (_ Point, war
 
 // lastUpTo returns the last point of a lineage up to a limit. There are several if the clock has passed the limit more
 // than once.
+// For example, points dated 9:00, 11:00, 9:30 and 12:00 give 9:00 and 9:30 for the limit 10:00.
 func lastUpTo(lineage []Point, limit time.Time) (last []Point) {
 	if limit.IsZero() {
 		return lineage[len(lineage)-1:]

@@ -78,7 +78,7 @@ func (d *datanode) read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) 
 	id := req.GetBlock()
 	from := req.Offset / unit * unit // a response consists of whole checksum units
 	at, found := d.catalog.Load().find(id.GetContainer(), id.GetLocal(), from/pieceSize)
-	if !found || req.Shard != 0 {
+	if !found || req.Shard != 0 { // the backup has whole blocks, and no shards
 		return nil, nil, ozerr.New(ozerr.BlockNotFound, "the backup lacks block %d/%d", id.GetContainer(),
 			id.GetLocal())
 	}
@@ -89,7 +89,7 @@ func (d *datanode) read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) 
 	var sums []byte
 	var err error
 	if req.WantChecksums { // those of the whole block are stored in front of each piece
-		sums, err = d.append(ctx, nil, at, 0, at.sumsLength())
+		sums, err = d.appendStored(ctx, nil, at, 0, at.sumsLength())
 	}
 	data := buf[:0]
 	for from < to && err == nil {
@@ -99,7 +99,7 @@ func (d *datanode) read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) 
 			}
 		}
 		n := min(to-from, pieceSize-from%pieceSize)
-		data, err = d.append(ctx, data, at, at.sumsLength()+from%pieceSize, n)
+		data, err = d.appendStored(ctx, data, at, at.sumsLength()+from%pieceSize, n)
 		from += n
 	}
 	if len(sums) == 0 { // they were not wanted, or the block has only one unit
@@ -111,12 +111,13 @@ func (d *datanode) read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) 
 	return resp, data, err
 }
 
-// append appends n bytes of a piece as it is stored, from an offset on.
-func (d *datanode) append(ctx context.Context, to []byte, at located, offset, n uint64) ([]byte, error) {
+// appendStored appends n bytes of a piece as it is stored, from an offset on.
+func (d *datanode) appendStored(ctx context.Context, to []byte, at located, offset, n uint64) ([]byte, error) {
 	offset += at.offset // from here on, it is an offset in the pack
 	for n > 0 {
 		s := d.segment(segmentID{at.pack, int64(offset / backend.Segment)})
 		if isFirstUse := !s.used.Swap(true); isFirstUse {
+			// The next segments are probably wanted soon if the block is large, or if the container is read in order.
 			if at.blockLength > backend.Segment || d.isScanned(at, offset) {
 				d.readAhead(at, offset)
 			}
@@ -157,7 +158,7 @@ func (d *datanode) readAhead(at located, offset uint64) {
 	left := d.ahead
 	last := segmentID{}
 	for i, r := range at.runs[at.run:] {
-		if i > 0 {
+		if i > 0 { // the first run is read from the given offset, and the later runs from their starts
 			offset = r.Offset
 		}
 		for n := offset / backend.Segment; n*backend.Segment < r.Offset+r.Size; n++ {
@@ -181,6 +182,7 @@ func (d *datanode) segment(id segmentID) *segment {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if s, ok := d.cache.Get(id); ok {
+		// A damaged segment is cached too, but only for a short time, because a good file may be put back.
 		if at := s.failed.Load(); at == nil || time.Since(*at) < damagedFor {
 			return s
 		}

@@ -34,7 +34,8 @@ func (s Store) CompareKeys(ctx context.Context) (gateways int, _ error) {
 	return s.compareFirstKeys(ctx, math.MaxInt)
 }
 
-// compareFirstKeys is CompareKeys for the first n keys of each gateway.
+// compareFirstKeys fails if the backup would not get one of the first n encryption keys of a running gateway. It
+// returns the number of running gateways.
 func (s Store) compareFirstKeys(ctx context.Context, n int) (gateways int, _ error) {
 	state, err := s.Client.BackupState(ctx, &ompb.GetBackupState{WantGateways: true})
 	if err != nil {
@@ -42,6 +43,7 @@ func (s Store) compareFirstKeys(ctx context.Context, n int) (gateways int, _ err
 	}
 	for _, gateway := range state.Gateways {
 		for _, key := range gateway.EncryptionKeys[:min(n, len(gateway.EncryptionKeys))] {
+			// Gateways announce fingerprints, which have the form ID:CHECKSUM.
 			if id, _, _ := strings.Cut(key, ":"); !slices.Contains(s.Keyring.Fingerprints(), key) {
 				return len(state.Gateways), ozerr.New(ozerr.InvalidArgument, "the backup does not get the key %q, "+
 					"which the store uses for server-side encryption: give OZONE_SSE_KEYS and ozone.s3g.sse.key.file "+
@@ -90,7 +92,7 @@ type keySearch struct {
 // checkKeys fails if a restore would lack an encryption key. It tries the keys of the objects that have changed. After
 // a base, it tries all of them, because om may have returned to an earlier index.
 func (s *Service) checkKeys(ctx context.Context, current chain) error {
-	if time.Now().Before(s.keys.next) {
+	if time.Now().Before(s.keys.next) { // a recent search has found a key missing, and that result still stands
 		return s.keys.missing
 	}
 	began := time.Now()
@@ -104,7 +106,7 @@ func (s *Service) checkKeys(ctx context.Context, current chain) error {
 		s.keys.missing = err
 		s.keys.next = time.Now().Add(searchRest * time.Since(began))
 		s.keys.checkedUpTo = after
-		s.note(func() { s.complete = time.Time{} })
+		s.updateStatus(func() { s.completeUpTo = time.Time{} })
 	}
 	if err != nil {
 		return err

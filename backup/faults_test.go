@@ -22,8 +22,8 @@ func TestPointsAreIncompleteUntilALostBlockReturns(t *testing.T) {
 	f.wantBlocks(1, 2, 4, 5, 6)
 	restarted, err := NewWriter(t.Context(), f.store, f.repo, f.cfg)
 	must(t, err)
-	if !restarted.complete.IsZero() || len(f.intact()) != 1 {
-		t.Errorf("the backup is complete up to %v, with the intact points %v", restarted.complete, f.intact())
+	if !restarted.completeUpTo.IsZero() || len(f.intact()) != 1 {
+		t.Errorf("the backup is complete up to %v, with the intact points %v", restarted.completeUpTo, f.intact())
 	}
 	f.lost = 0
 	must(t, f.round())
@@ -101,7 +101,7 @@ func TestRestoreReadsNothingFromAfterTheAttack(t *testing.T) {
 func TestNoPointReliesOnAPackThatARestoreFoundDamaged(t *testing.T) {
 	f := newFixture(t)
 	must(t, f.round(1, 2))
-	s := &Service{finishing: t.Context(), cfg: f.cfg, complete: time.Now()}
+	s := &Service{finishing: t.Context(), cfg: f.cfg, completeUpTo: time.Now()}
 	s.writer.Store(f.w)
 	f.damage(f.newest().Packs()[0].Name)
 	f.lost, f.lacking = 1, true

@@ -24,7 +24,7 @@ type needs struct {
 
 func (n *needs) includes(name string) bool { return n.files[name] || stampIn(name) <= n.unknown }
 
-// update reads the points that are new, until a listing shows no further ones.
+// update adds the files that new restore points need to n.files. It repeats until a listing shows no further points.
 func (n *needs) update(ctx context.Context, repo *backend.Backend) error {
 	points, err := Points(ctx, repo)
 	points = slices.DeleteFunc(points, func(p Point) bool { return n.read[p.Name()] })
@@ -34,6 +34,7 @@ func (n *needs) update(ctx context.Context, repo *backend.Backend) error {
 	for _, p := range points {
 		file, err := readPoint(ctx, repo, p.Name(), p.size, withoutBlocks)
 		if errors.Is(err, backend.ErrDamaged) {
+			// An unreadable point may need any file of its own chain or of an earlier one.
 			n.unknown = max(n.unknown, p.chain.start)
 		} else if err != nil {
 			return err
@@ -92,7 +93,7 @@ func (w *Writer) spareUseful(ctx context.Context, files backend.Files) error {
 	return w.withChanges(ctx, func(_ ombackup.Header, blocks []ombackup.BlockPage, _ io.Reader) error {
 		live := map[*backuppb.Pack]uint64{}
 		for at := range w.catalog.listed(blocks) {
-			live[at.pack] += at.stored()
+			live[at.pack] += at.storedSize()
 		}
 		for p, bytes := range live {
 			if 3*bytes > 2*p.Size {

@@ -31,13 +31,14 @@ type heartbeat struct {
 // is due after one and a half intervals at most, and a restored store waits for two.
 func (s *Service) startHeartbeats(ctx context.Context) (stop func()) {
 	var h heartbeat
-	// One period of tolerance, and one until the delay is noticed, make half an interval.
+	// The backup counts as late one period after its interval, and the loop may need another period to notice that. A
+	// period is at most a quarter of an interval, which gives the one and a half intervals.
 	period := min(s.cfg.Interval/4, heartbeatEvery/2)
 	stopWriting := ticks.Go(ctx, func(ctx context.Context) {
 		failing := false
 		for ticks.Sleep(ctx, period) {
 			s.mu.Lock()
-			late := time.Since(s.complete) > s.cfg.Interval+period
+			late := time.Since(s.completeUpTo) > s.cfg.Interval+period
 			s.mu.Unlock()
 			if !late {
 				h.remove(ctx)
@@ -86,7 +87,8 @@ func (h *heartbeat) remove(ctx context.Context) {
 // progressWatch has the time at which a restored store first saw each progress file, by repository and name.
 type progressWatch map[string]map[string]time.Time
 
-// silenceLeft returns how much longer the progress files of a repository must stay the same.
+// silenceLeft returns how much longer no new progress file must appear in a repository before its writer counts as
+// stopped. The age of a file counts from the call that first saw the file.
 func (w progressWatch) silenceLeft(ctx context.Context, repo *backend.Backend) (left time.Duration, _ error) {
 	files, err := repo.List(ctx, progressFolder)
 	if err != nil {

@@ -50,7 +50,7 @@ func LastPoints(ctx context.Context, repo *backend.Backend, points []Point) (las
 func (w *Writer) supersededBy(next Point, restored *ompb.RestoreInfo) map[uint64]uint64 {
 	serials := map[uint64]uint64{}
 	beganWithRestore := restored != nil && restored.Recovery == next.chain.recovery
-	if !beganWithRestore {
+	if !beganWithRestore { // keep what the last point supersedes, and add that point if a recovery has followed it
 		maps.Copy(serials, w.supersedes)
 		if !sameLineage(w.last, next) {
 			serials[w.last.chain.recovery] = w.last.serial
@@ -68,7 +68,8 @@ func (w *Writer) supersededBy(next Point, restored *ompb.RestoreInfo) map[uint64
 // succession has backuppb.Point.Supersedes for each lineage, by its recovery.
 type succession map[uint64]map[uint64]uint64
 
-// readSuccession reads the last point of each lineage but the oldest. The points must be genuine, and at least one.
+// readSuccession returns which points of older lineages each lineage supersedes, as its last point records. The oldest
+// lineage has nothing to supersede. There must be at least one point, and all points must be genuine.
 func readSuccession(ctx context.Context, repo *backend.Backend, points []Point) (succession, error) {
 	s := succession{}
 	for _, lineage := range lineages(points)[1:] {
@@ -133,7 +134,8 @@ func CheckOriginalStopped(ctx context.Context, c *client.Client) error {
 	return errors.New("no gateway has read the backup, so it is unknown whether the original still writes")
 }
 
-// answerInquiries answers CheckOriginalStopped until the restored store is resumed.
+// answerInquiries answers the question whether the original store still writes to the backup, until the restored store
+// is resumed. CheckOriginalStopped leaves that question with om, and collects the answer there.
 func (s *Service) answerInquiries(ctx context.Context) {
 	progress := progressWatch{}
 	for ok := true; ok; ok = ticks.Sleep(ctx, offerEvery) {
@@ -171,6 +173,7 @@ func (s *Service) lookForOriginal(ctx context.Context, restored *ompb.RestoreInf
 			return err
 		}
 	}
+	// No point was added since the restore, so the backup has been silent at least since this service began.
 	return checkNoPointFollows(ctx, source, last, time.Since(s.began))
 }
 

@@ -59,7 +59,8 @@ type renewal struct {
 	done  []bool // for each pack
 }
 
-// dueLocks returns the renewal of the packs whose locks will be too short for a new base within some time.
+// dueLocks selects the packs whose locks must be extended for a base that is written up to the duration within from
+// now. The caller runs the returned renewal.
 func (w *Writer) dueLocks(packs []*backuppb.Pack, within time.Duration) renewal {
 	r := renewal{until: w.lockUntil()}
 	// A new lock lasts two retention periods. It is too short for a base once half a period has passed.

@@ -42,7 +42,7 @@ func (w *Writer) retryLost(ctx context.Context) {
 		}
 		from, err := w.store.Client.ReadContainer(ctx, p.container)
 		if used && err == nil {
-			err = readPiece(ctx, from, p, make([]byte, p.stored()))
+			err = readPiece(ctx, from, p, make([]byte, p.storedSize()))
 		}
 		stillLost := used && err != nil
 		if !stillLost {

@@ -28,12 +28,14 @@ func (w *Writer) confirmFiles(ctx context.Context) error {
 		return err
 	}
 	w.sinceListing++
-	listingDue := w.sinceListing*listedPerRound >= w.listed // with 50,000 files, after every tenth round
-	if !listingDue && !w.stopped {
+	// A round may cost listedPerRound listed files on average.
+	listingDue := w.sinceListing*listedPerRound >= w.listedFiles // with 50,000 files, after every tenth round
+	if !listingDue && !w.finalRound {
 		return w.noticeSuccessor(ctx)
 	}
 	listing := ctx
-	if w.stopped && max(w.listed, len(w.catalog.packs)) > listedPerRound { // the size must not make every stop fail
+	// A stop has little time. The listing of a large repository is cut short, so that it does not make every stop fail.
+	if w.finalRound && max(w.listedFiles, len(w.catalog.packs)) > listedPerRound {
 		var cancel context.CancelFunc
 		listing, cancel = context.WithTimeout(ctx, lastRoundTimeout/3)
 		defer cancel()
@@ -44,10 +46,11 @@ func (w *Writer) confirmFiles(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	w.listed = len(files)
+	w.listedFiles = len(files)
 	w.listedBytes = bytesOf(files)
 	w.sinceListing = 0
 	points := pointsAmong(files)
+	// A newest point of another lineage suggests a successor: a restored copy of this store that writes here too.
 	if len(points) > 0 && !sameLineage(points[len(points)-1], w.last) {
 		if err := w.noticeSuccessor(ctx); err != nil {
 			return err
@@ -71,7 +74,7 @@ func (w *Writer) dropUnlisted(ctx context.Context, files backend.Files) error {
 	// Reading one of the files shows whether they are gone or only hidden.
 	_, err := w.repo.ReadAll(ctx, missing[0].Name, int64(missing[0].Size))
 	if err == nil { // sending hidden files again would never end
-		w.listed = 0 // so the next round lists the files again
+		w.listedFiles = 0 // so the next round lists the files again
 		return fmt.Errorf(`%w, %s/%s: run "ozone backup verify"`, errUnlisted, w.repo, missing[0].Name)
 	}
 	if !errors.Is(err, backend.ErrDamaged) {

@@ -41,6 +41,8 @@ func readPoint(ctx context.Context, repo *backend.Backend, name string, size int
 	return p, err
 }
 
+// decodePoint decodes the file of a point one protobuf field at a time. Each pack is one field, so withoutBlocks can
+// drop the list of a pack's blocks (Runs) at once, and the lists of a whole store are never in memory together.
 func decodePoint(in *bufio.Reader, d detail) (*backuppb.Point, error) {
 	p := &backuppb.Point{}
 	var field bytes.Buffer

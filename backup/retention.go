@@ -31,7 +31,7 @@ func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time, purged bool) 
 	tiny := 0
 	tinyPack := w.packSize / 24 // about 1 MiB with packs of the usual size
 	for at := range w.catalog.listed(pages) {
-		live[at.pack] += at.stored()
+		live[at.pack] += at.storedSize()
 	}
 	for p := range live {
 		if p.Size < tinyPack {
@@ -53,7 +53,7 @@ func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time, purged bool) 
 		wasteful := isThirdDead || worthJoining
 		if live[p] == 0 {
 			retired[p] = true
-		} else if !w.failed {
+		} else if !w.lastRoundFailed {
 			retired[p] = overdue || wasteful
 		}
 	}
@@ -70,7 +70,7 @@ func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time, purged bool) 
 func (c *check) prune(ctx context.Context, points []Point, files backend.Files) ([]Point, error) {
 	state, err := c.store.Client.BackupState(ctx, &ompb.GetBackupState{})
 	if err != nil || state.Restoring { // the restore may read from any point
-		clear(files)
+		clear(files) // tells the caller that nothing was deleted
 		return points, err
 	}
 	oldest, err := c.oldestNeededBase(ctx, points)
@@ -84,12 +84,14 @@ func (c *check) prune(ctx context.Context, points []Point, files backend.Files) 
 	}
 	bases := slices.DeleteFunc(slices.Clone(points), func(p Point) bool { return !p.IsBase() })
 	slices.SortFunc(bases, func(a, b Point) int { return cmp.Compare(a.chain.start, b.chain.start) })
-	remaining := map[stamp]bool{}
+	remaining := map[stamp]bool{} // the starts of the chains so far whose old packs have been spared
 	for _, b := range bases {
 		limit = min(limit, b.chain.start)
 		if !remaining[b.chain.parent] {
 			file, err := readPoint(ctx, c.repo, b.Name(), b.size, withoutBlocks)
-			if errors.Is(err, backend.ErrRefused) && c.hasRelative(ctx, b, points) { // the refusal may end
+			// A base that genuine points are related to is probably genuine too. The bucket may hand it out again
+			// later, and until then it is unknown which packs it needs. Any other unreadable base keeps no packs.
+			if errors.Is(err, backend.ErrRefused) && c.hasRelative(ctx, b, points) {
 				return nil, fmt.Errorf("no packs are pruned: %w", err)
 			} else if errors.Is(err, backend.ErrDamaged) {
 				continue
@@ -102,7 +104,7 @@ func (c *check) prune(ctx context.Context, points []Point, files backend.Files) 
 		}
 		remaining[b.chain.start] = true
 	}
-	for _, p := range c.packs {
+	for _, p := range c.packs { // the Writer may use these for its next point
 		delete(files, p.Name)
 	}
 	maps.DeleteFunc(files, func(name string, _ []int64) bool { return stampIn(name) >= limit })
@@ -129,6 +131,8 @@ func (c *check) hasRelative(ctx context.Context, base Point, points []Point) boo
 // oldestNeededBase returns the last base that is older than the retention period, or the zero Point.
 func (c *check) oldestNeededBase(ctx context.Context, points []Point) (Point, error) {
 	points, _, err := Genuine(ctx, c.repo, points)
+	// A base must be old in two ways: by the estimate of expired, which allows for jumps of the clock, and by its date.
+	// After an error there are no points, and the last line returns the error.
 	for _, p := range slices.Backward(expired(points, time.Now(), time.Since(c.knownSince), c.keep)) {
 		if !p.IsBase() || time.Since(p.Time) <= c.keep {
 			continue

@@ -44,7 +44,8 @@ func (r *rivals) cloneWarning() error {
 		"if the clone still runs, stop it, or give it a repository of its own", r.seen.UTC().Format(time.RFC3339))
 }
 
-// noticeRivals reads the new points in a sorted listing. A name proves nothing, because others can write to the bucket.
+// noticeRivals records the points in a sorted listing that other writers, such as a clone, have added to our lineage.
+// It reads each new point, because anybody with access to the bucket can create a file with such a name.
 func (w *Writer) noticeRivals(ctx context.Context, points []Point) error {
 	r := &w.rivals
 	for _, p := range points {
@@ -80,7 +81,7 @@ func (w *Writer) confirmNewest() error {
 	if comparePoints(r.newest, w.last) <= 0 {
 		return nil
 	}
-	if r.cloneWarning() == nil || w.stopped {
+	if r.cloneWarning() == nil || w.finalRound { // no clone is running, or there will be no later round
 		w.endChain()
 	} else if time.Since(r.overtaken) >= shortestChain {
 		w.endChain()

@@ -130,6 +130,7 @@ planning:
 		return nil, err
 	}
 	mayOmit := r.acceptLost && s.unreadable <= maxLost
+	// An unreadable piece that no object uses any more was deleted, not lost. The next round succeeds without it.
 	if mayOmit && w.allInUse(ctx, s.lost) {
 		return s.lost, nil
 	}
@@ -142,6 +143,7 @@ planning:
 var ErrUnreadable = errors.New("pieces of objects could not be read")
 
 // keepBlocks counts the bytes to send, and keeps om from deleting the blocks until stop is called.
+// kept is for how long om keeps a block after each request.
 func (w *Writer) keepBlocks(ctx context.Context, lacking iter.Seq[wanted], kept time.Duration) (stop func()) {
 	var blocks []*commonpb.Block
 	w.sent.Store(0)
@@ -152,6 +154,7 @@ func (w *Writer) keepBlocks(ctx context.Context, lacking iter.Seq[wanted], kept 
 			blocks = append(blocks, &commonpb.Block{Id: &commonpb.BlockID{Container: p.container, Local: p.local}})
 		}
 	}
+	// A very large round protects no blocks. If a deletion makes it fail, its packs stay, so the next round is smaller.
 	if len(blocks) == 0 || len(blocks) > maxKept {
 		return func() {}
 	}
@@ -164,7 +167,7 @@ func planPacks(pieces iter.Seq[wanted], limit uint64) iter.Seq[[]wanted] {
 		var plan []wanted
 		var size uint64
 		for p := range pieces {
-			overflows := size > 0 && size+p.stored() > limit
+			overflows := size > 0 && size+p.storedSize() > limit
 			if overflows || len(plan) == packPieces {
 				if !yield(plan) {
 					return
@@ -173,7 +176,7 @@ func planPacks(pieces iter.Seq[wanted], limit uint64) iter.Seq[[]wanted] {
 				size = 0
 			}
 			plan = append(plan, p)
-			size += p.stored()
+			size += p.storedSize()
 		}
 		if len(plan) > 0 {
 			yield(plan)
@@ -188,7 +191,7 @@ func (s *sending) sendPacks(ctx context.Context, plans <-chan []wanted) error {
 	for plan := range plans {
 		var size uint64
 		for _, p := range plan {
-			size += p.stored()
+			size += p.storedSize()
 		}
 		if size > capacity {
 			capacity = max(size, min(2*size, s.packSize))
@@ -208,7 +211,7 @@ func (s *sending) sendPacks(ctx context.Context, plans <-chan []wanted) error {
 		if s.locks {
 			pack.LockedUntilNs = lock.UnixNano()
 		}
-		if err := s.stored(ctx, pack); err != nil {
+		if err := s.recordPack(ctx, pack); err != nil {
 			return err
 		}
 	}
@@ -220,11 +223,13 @@ func (s *sending) fill(ctx context.Context, plan []wanted, data []byte) *backupp
 	slots := make([][]byte, len(plan))
 	rest := data
 	for i, p := range plan {
-		slots[i] = rest[:p.stored()]
-		rest = rest[p.stored():]
+		slots[i] = rest[:p.storedSize()]
+		rest = rest[p.storedSize():]
 	}
 	var reading sync.WaitGroup
 	var taken atomic.Int64 // the readers take turns, so the disk sees the pieces almost in order
+	// Only one pack is filled at a time. Otherwise all packers would read at once, and leave the network idle
+	// meanwhile.
 	s.filling.Lock()
 	for range min(fewestReaders+len(plan)/readerPieces, mostReaders, len(plan)) {
 		reading.Go(func() { s.read(ctx, plan, slots, &taken) })
@@ -234,7 +239,7 @@ func (s *sending) fill(ctx context.Context, plan []wanted, data []byte) *backupp
 	pack := &backuppb.Pack{Name: newName(packsFolder, s.point)}
 	count := 0
 	for i, p := range plan {
-		if slots[i] != nil {
+		if slots[i] != nil { // read has set the slots of unreadable pieces to nil
 			copy(data[pack.Size:], slots[i]) // closes the gaps
 			appendPiece(pack, p, count)
 			count++
@@ -296,8 +301,8 @@ func readPiece(ctx context.Context, from *client.ContainerReader, p wanted, to [
 	return err
 }
 
-// stored records an uploaded pack, and periodically writes a progress file that lists the newly uploaded packs.
-func (s *sending) stored(ctx context.Context, pack *backuppb.Pack) error {
+// recordPack records an uploaded pack, and periodically writes a progress file that lists the newly uploaded packs.
+func (s *sending) recordPack(ctx context.Context, pack *backuppb.Pack) error {
 	s.mu.Lock()
 	s.packs = append(s.packs, pack)
 	if time.Since(s.savedAt) < saveProgress {
@@ -326,7 +331,7 @@ func (w *Writer) loadProgress(ctx context.Context) error {
 	}
 	var packs []*backuppb.Pack
 	for name, sizes := range files {
-		w.progress = append(w.progress, name)
+		w.progress = append(w.progress, name) // to be deleted after the next point
 		if stampIn(name) < w.last.chain.start {
 			continue
 		}

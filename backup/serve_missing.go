@@ -41,8 +41,9 @@ func (s *Service) serveMissing(ctx context.Context, state *ompb.BackupState) {
 			served = w.packs.Load()
 			s.serveNewest(ctx, w, NewCatalog(*served))
 		}
+		// The request always fetches the new state. It names our address only once there is something to serve.
 		offer := &ompb.GetBackupState{}
-		hasRestoredPoint := s.node.Load() != nil && s.servesRestoredPoint(state)
+		hasRestoredPoint := s.restoredNode.Load() != nil && s.servesRestoredPoint(state)
 		if w != nil || hasRestoredPoint {
 			offer.Address = address
 		}
@@ -68,7 +69,7 @@ func (s *Service) keepPointOpen(ctx context.Context, restored *ompb.RestoreInfo)
 	for pause := time.Duration(0); ticks.Sleep(ctx, pause); pause = watchEvery {
 		d, err := s.openPoint(ctx, restored)
 		if err == nil {
-			s.node.Store(d)
+			s.restoredNode.Store(d)
 			d.wait()
 			return
 		}
@@ -81,17 +82,17 @@ func (s *Service) keepPointOpen(ctx context.Context, restored *ompb.RestoreInfo)
 
 // serveNewest serves a catalog of the Writer's packs. Reads from the catalog before it go on.
 func (s *Service) serveNewest(ctx context.Context, w *Writer, catalog *Catalog) {
-	if d := s.newest.Load(); d != nil {
+	if d := s.newestNode.Load(); d != nil {
 		d.catalog.Store(catalog)
 	} else {
-		s.newest.Store(newDatanode(ctx, w.repo, catalog, s.cfg.buffers()))
+		s.newestNode.Store(newDatanode(ctx, w.repo, catalog, s.cfg.buffers()))
 	}
 }
 
 // closeSources forgets what serveMissing has served, after its context has ended.
 func (s *Service) closeSources() {
-	s.node.Store(nil)
-	if d := s.newest.Swap(nil); d != nil {
+	s.restoredNode.Store(nil)
+	if d := s.newestNode.Swap(nil); d != nil {
 		d.wait()
 	}
 }

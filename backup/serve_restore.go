@@ -38,8 +38,9 @@ func (s *Service) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (
 	if err := await(ctx, s.tried); err != nil {
 		return nil, nil, err
 	}
-	restored := s.node.Load()
-	newest := s.newest.Load()
+	// There are two sources, and each may be nil: the point from which the store was restored, and the newest packs.
+	restored := s.restoredNode.Load()
+	newest := s.newestNode.Load()
 	if newest != nil {
 		resp, data, err := newest.read(ctx, req, buf)
 		failed := err != nil && !errors.Is(err, ozerr.InProgress)
@@ -75,6 +76,8 @@ func (s *Service) Write(context.Context, *dnpb.WriteRequest, []byte) error {
 // serveRestore serves the blocks of the backup whenever om needs them: during a restore, and while blocks are missing.
 func (s *Service) serveRestore(ctx context.Context) {
 	request := &ompb.GetBackupState{}
+	// After a start, Read waits until tried is called, and AwaitOffer until noteOffered is called. So both are also
+	// called whenever it turns out that there is nothing to serve.
 	tried := sync.OnceFunc(func() { close(s.tried) })
 	defer tried()
 	defer s.noteOffered()
@@ -168,17 +171,18 @@ func (s *Service) servePoint(ctx context.Context, restored *ompb.RestoreInfo, op
 		closeServer()
 		return err
 	}
-	s.node.Store(d)
+	s.restoredNode.Store(d)
 	opened()
-	s.offer(ctx, address, d.trouble)
-	s.node.Store(nil)
+	s.offer(ctx, address, d.trouble) // returns when the restore has ended
+	s.restoredNode.Store(nil)
 	closeServer()
-	stop()
+	stop() // cancels the downloads of d
 	d.wait()
 	return nil
 }
 
 // offer tells om periodically where the backup is served, until the restore has ended.
+// trouble returns why the backup cannot be read at present, or nil. om gets that error with each offer.
 func (s *Service) offer(ctx context.Context, address string, trouble func() error) {
 	var folder *ompb.BackupFolder
 	if backend.IsFolder(s.cfg.From) {

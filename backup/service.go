@@ -52,26 +52,26 @@ type Service struct {
 	offered     context.Context // ends when AwaitOffer need not wait any longer
 	noteOffered context.CancelFunc
 
-	tried  chan struct{}            // closed after the first attempt to serve a restore
-	node   atomic.Pointer[datanode] // nil unless a restore is served
-	newest atomic.Pointer[datanode] // nil unless the packs of the Writer are served
-	writer atomic.Pointer[Writer]   // nil without the lease
+	tried        chan struct{}            // closed after the first attempt to serve a restore
+	restoredNode atomic.Pointer[datanode] // nil unless a restore is served
+	newestNode   atomic.Pointer[datanode] // nil unless the packs of the Writer are served
+	writer       atomic.Pointer[Writer]   // nil without the lease
 
 	// Only backUp uses these five.
-	checking *backgroundCheck // nil between checks
-	checked  error            // of the last check
-	failing  time.Time        // since when rounds have been failing
-	keys     keySearch
-	probed   error // of the last probe between rounds
+	checking     *backgroundCheck // nil between checks
+	checkErr     error            // of the last check
+	failingSince time.Time        // since when rounds have been failing
+	keys         keySearch
+	probeErr     error // of the last probe between rounds
 
-	mu       sync.Mutex
-	complete time.Time // everything before it is in a point
-	verified time.Time
-	oldest   time.Time
-	size     string // describes the size of the repository
-	excluded string // describes the buckets that are left out
-	failure  error
-	damage   string // what the last check has found, and the round after it has replaced
+	mu           sync.Mutex
+	completeUpTo time.Time // everything before it is in a point
+	verified     time.Time
+	oldest       time.Time
+	size         string // describes the size of the repository
+	excluded     string // describes the buckets that are left out
+	failure      error
+	damage       string // what the last check has found, and the round after it has replaced
 }
 
 // Start starts the service. If cfg names no backup repository, the service does nothing.
@@ -130,11 +130,12 @@ func (s *Service) Shutdown() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	context.AfterFunc(ctx, s.stop)
-	s.finish()
+	context.AfterFunc(ctx, s.stop) // aborts all work when the time is up
+	s.finish()                     // asks backUp for the final round
 	if s.cfg.To == "" {
 		return s.Close()
 	}
+	// A restored store makes no backups while it is a trial, so there is no final point to wait for.
 	if !s.leased.Load() && s.isTrial(ctx) {
 		return s.Close()
 	}
@@ -216,29 +217,32 @@ func (s *Service) backUp(ctx context.Context) error {
 		s.mu.Unlock()
 		pause = s.cfg.Interval - time.Since(began)
 	}
-	if s.finishing.Err() == nil {
+	if s.finishing.Err() == nil { // this is no shutdown: the lease was lost
 		return ctx.Err()
 	}
-	return s.step(ctx, regular)
+	return s.step(ctx, regular) // the final round
 }
 
 // step begins a check if one is due, and makes a restore point. Once the context regular is
 // done, the check is skipped.
+// That happens at a shutdown, so the round is then the final one.
 func (s *Service) step(ctx, regular context.Context) error {
 	w, err := s.open(ctx)
 	if err != nil {
 		return err
 	}
 	excluded := w.DescribeExcluded(ctx)
-	s.note(func() { s.excluded = excluded })
+	s.updateStatus(func() { s.excluded = excluded })
+	// If a check has ended, advanceCheck leaves its error in s.checkErr.
 	s.advanceCheck(regular, w)
 	w.interval = s.cfg.Interval
-	w.stopped = regular.Err() != nil
-	if w.stopped {
-		s.checked = nil
+	w.finalRound = regular.Err() != nil
+	if w.finalRound {
+		s.checkErr = nil
 	}
 	began := time.Now()
-	err = s.checked
+	// The round is skipped if the check has found the repository swapped, or taken over by another store.
+	err = s.checkErr
 	if !needsNewWriter(err) {
 		if err = s.round(ctx, w); errors.Is(err, errOvertaken) {
 			err = s.round(ctx, w) // writes a base that is newer than the rival's point
@@ -247,28 +251,29 @@ func (s *Service) step(ctx, regular context.Context) error {
 	if needsNewWriter(err) {
 		s.writer.Store(nil) // the next step opens whatever is there now
 		s.stopCheck()
-		s.checked = nil
+		s.checkErr = nil
 		if errors.Is(err, backend.ErrSwapped) && !w.repo.OnDisk() { // removable disks may be rotated on purpose
 			s.noteDamage()
 		}
 	}
 	if errors.Is(err, errOvertaken) {
-		s.note(func() { s.complete = time.Time{} })
+		// A restore would still choose the rival's point, so none of our changes count as backed up.
+		s.updateStatus(func() { s.completeUpTo = time.Time{} })
 		return cmp.Or(w.rivals.cloneWarning(), err)
 	}
 	if err != nil {
-		if !errors.Is(s.checked, backend.ErrDamaged) {
-			s.checked = nil // the check failed for the same reason as the round, and will be repeated
+		if !errors.Is(s.checkErr, backend.ErrDamaged) {
+			s.checkErr = nil // the check failed for the same reason as the round, and will be repeated
 		}
 		lacksFiles := errors.Is(err, backend.ErrSwapped) || errors.Is(err, errUnlisted)
 		if w.damaged || lacksFiles { // the previous point no longer counts as complete either
-			s.note(func() { s.complete = time.Time{} })
+			s.updateStatus(func() { s.completeUpTo = time.Time{} })
 		}
-		s.failing = cmp.Or(s.failing, began)
+		s.failingSince = cmp.Or(s.failingSince, began)
 		return err
 	}
-	s.failing = time.Time{}
-	if !w.stopped {
+	s.failingSince = time.Time{}
+	if !w.finalRound {
 		ctx = regular // a search for missing keys must not delay the final round
 	}
 	return s.noteComplete(ctx, w, began)
@@ -282,7 +287,7 @@ func needsNewWriter(err error) bool {
 // noteComplete records a successful round, unless a restore would lack a key. It returns what the status must report.
 func (s *Service) noteComplete(ctx context.Context, w *Writer, began time.Time) error {
 	var err error
-	if w.stopped {
+	if w.finalRound {
 		err = s.checkKeysAtStop(ctx, w.last.chain)
 	} else {
 		err = s.checkKeys(ctx, w.last.chain)
@@ -290,25 +295,27 @@ func (s *Service) noteComplete(ctx context.Context, w *Writer, began time.Time) 
 	if err != nil {
 		return err
 	}
-	s.note(func() { s.complete = began })
-	if w.stopped { // the final point is newer than those of any clone, so a clone is no reason to fail the stop
+	s.updateStatus(func() { s.completeUpTo = began })
+	if w.finalRound { // the final point is newer than those of any clone, so a clone is no reason to fail the stop
 		return nil
 	}
-	return cmp.Or(s.checked, w.rivals.cloneWarning())
+	return cmp.Or(s.checkErr, w.rivals.cloneWarning())
 }
 
 // round makes a restore point if the store has changed, and confirms that a restore would find it, with its files.
 func (s *Service) round(ctx context.Context, w *Writer) error {
-	acceptLost := !s.failing.IsZero() && time.Since(s.failing) > lostAfter
+	acceptLost := !s.failingSince.IsZero() && time.Since(s.failingSince) > lostAfter
 	if err := w.Round(ctx, acceptLost); err != nil {
 		return err
 	}
 	err := w.confirmFiles(ctx)
-	s.note(func() { s.size = w.describeSize() })
+	s.updateStatus(func() { s.size = w.describeSize() })
 	if errors.Is(err, backend.ErrDamaged) {
 		s.noteDamage()
 	}
-	stopsUnlisted := w.stopped && w.sinceListing > 0
+	// sinceListing is 0 if confirmFiles has just listed the repository. At a stop, it gives up a listing that is too
+	// slow.
+	stopsUnlisted := w.finalRound && w.sinceListing > 0
 	if err == nil && stopsUnlisted {
 		s.log.Warn().Msg(`the backup is too large to be listed at a stop; "ozone backup verify" checks its older files`)
 	}
@@ -316,7 +323,7 @@ func (s *Service) round(ctx context.Context, w *Writer) error {
 }
 
 func (s *Service) noteDamage() {
-	s.note(func() { s.damage = "damage was found on " + time.Now().UTC().Format(time.DateOnly) })
+	s.updateStatus(func() { s.damage = "damage was found on " + time.Now().UTC().Format(time.DateOnly) })
 }
 
 // open returns the Writer, and creates it if there is none.
@@ -334,16 +341,16 @@ func (s *Service) open(ctx context.Context) (*Writer, error) {
 		return nil, err
 	}
 	s.writer.Store(w)
-	s.note(func() {
-		s.complete = w.complete
+	s.updateStatus(func() {
+		s.completeUpTo = w.completeUpTo
 		s.verified = w.verified
 		s.oldest = time.Time{}
 	})
 	return w, nil
 }
 
-// note changes the fields that report reads, under their lock.
-func (s *Service) note(change func()) {
+// updateStatus changes the fields that report reads, under their lock.
+func (s *Service) updateStatus(change func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	change()
@@ -353,7 +360,7 @@ func (s *Service) note(change func()) {
 func (s *Service) report() client.JobReport {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r := client.JobReport{Title: "Backup", Complete: s.complete, LateAfter: 2*s.cfg.Interval + 3*time.Minute,
+	r := client.JobReport{Title: "Backup", Complete: s.completeUpTo, LateAfter: 2*s.cfg.Interval + 3*time.Minute,
 		Keep: s.cfg.Keep}
 	if s.finishing.Err() == nil {
 		r.Heartbeat = rand.Uint64() | 1 // never 0, which means that this gateway is stopping

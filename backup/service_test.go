@@ -144,7 +144,7 @@ func TestIdleOriginalNoticesItsSuccessor(t *testing.T) {
 	f.recovery = 0
 	wantError(t, running.step(t.Context(), t.Context()), errOtherWriter)
 	wantError(t, f.stop(stopping), errOtherWriter)
-	f.w.listed = 100 * listedPerRound
+	f.w.listedFiles = 100 * listedPerRound
 	wantError(t, f.service().step(t.Context(), t.Context()), errOtherWriter)
 }
 

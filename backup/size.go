@@ -36,7 +36,7 @@ func (w *Writer) describeSize() string {
 func (w *Writer) churnDominates() bool {
 	churn := w.header.Churn
 	kept := w.keep
-	windows := 1.0
+	windows := 1.0 // how many undo windows of churn the repository holds: the current one, and those within kept
 	if w.locks {
 		kept *= 2 // files cannot be pruned before their locks end, see lockUntil
 	}

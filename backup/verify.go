@@ -138,6 +138,7 @@ func Verify(ctx context.Context, repo *backend.Backend, points []Point,
 		if l == nil {
 			continue
 		}
+		// Select the files that no earlier chain has read. The same pass notes those that the listing lacks.
 		files := slices.DeleteFunc(append(l.Packs(), l.Metadata()...), func(f *backuppb.Pack) bool {
 			known := read[f.Name]
 			read[f.Name] = true
@@ -152,6 +153,7 @@ func Verify(ctx context.Context, repo *backend.Backend, points []Point,
 		}
 		maps.Copy(damaged, found)
 		isDamaged := func(f *backuppb.Pack) bool { return damaged[f.Name] != nil }
+		// Each point builds on the points before it, so a chain is intact only up to its first broken point.
 		for _, f := range l.Files {
 			needsDamaged := slices.ContainsFunc(f.Packs, isDamaged) || slices.ContainsFunc(f.Metadata, isDamaged)
 			if f.Lost > 0 || needsDamaged {

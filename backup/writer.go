@@ -54,35 +54,35 @@ type Writer struct {
 	interval time.Duration // until the next round; 0: none is planned
 
 	locks      bool        // the repository has object lock
-	stopped    bool        // see backuppb.Point
+	finalRound bool        // the gateway is stopping; becomes backuppb.Point.Stopped
 	keyVersion string      // see backuppb.Point
 	locked     atomic.Bool // this Writer has written a point with locks
 
-	catalog  *Catalog // all packs that the next point may use
-	unsaved  int      // how many packs at the end of the catalog are in no point yet
-	progress []string // the progress files that list those packs
-	damaged  bool     // the newest point needs a file that is damaged or missing
-	failed   bool     // the last round has failed
-	lost     []wanted // what the newest point lacks
+	catalog         *Catalog // all packs that the next point may use
+	unsaved         int      // how many packs at the end of the catalog are in no point yet
+	progress        []string // the progress files that list those packs
+	damaged         bool     // the newest point needs a file that is damaged or missing
+	lastRoundFailed bool
+	lost            []wanted // what the newest point lacks
 
 	chainFiles   []*backuppb.Pack // the points of the current chain, and their files with metadata
-	listed       int              // how many files confirmFiles has last found in the repository
+	listedFiles  int              // how many files confirmFiles has last found in the repository
 	listedBytes  uint64           // their size
 	sinceListing int              // rounds since then
 
 	cleared  map[*backuppb.Pack]bool // packs that verifyMissing need not read again
 	examined map[string]bool         // folders of chains that noticeSuccessor need not read again
 
-	last       Point           // the newest point that is known; zero if there is none
-	index      uint64          // of om's log at that point
-	began      time.Time       // the time of its base
-	knownSince time.Time       // when this Writer has written or found that point, by the monotonic clock
-	complete   time.Time       // its time when the Writer was made, unless it lacks blocks
-	header     ombackup.Header // of that point; zero: its chain cannot be continued
-	excess     int64           // bytes by which the changes in the chain exceed half of its base
-	verified   time.Time       // when the last check has succeeded
-	checked    time.Time       // when it began, with whatever result
-	checkPause time.Duration   // grows while checks or rounds fail, because each check reads many packs
+	last         Point           // the newest point that is known; zero if there is none
+	index        uint64          // of om's log at that point
+	began        time.Time       // the time of its base
+	knownSince   time.Time       // when this Writer has written or found that point, by the monotonic clock
+	completeUpTo time.Time       // its time when the Writer was made, unless it lacks blocks
+	header       ombackup.Header // of that point; zero: its chain cannot be continued
+	excess       int64           // bytes by which the changes in the chain exceed half of its base
+	verified     time.Time       // when the last check has succeeded
+	checkBegan   time.Time       // when it began, with whatever result
+	checkPause   time.Duration   // grows while checks or rounds fail, because each check reads many packs
 
 	checking bool   // a check has begun, and relies on the packs that the catalog had then
 	needs    *needs // nil unless the repository is full
@@ -133,16 +133,17 @@ func NewWriter(ctx context.Context, store Store, repo *backend.Backend, cfg Conf
 	if state, err := store.Client.BackupState(ctx, &ompb.GetBackupState{}); err != nil {
 		return nil, err
 	} else if state.Checking || lacksAfterRestore(state) {
-		w.complete = time.Time{} // the restore may have found damage in that point
+		w.completeUpTo = time.Time{} // the restore may have found damage in that point
 	}
 	if err := w.loadProgress(ctx); err != nil {
 		return nil, err
 	}
+	// Forget the packs that the repository has lost, so that their blocks are sent again. err is returned at the end.
 	files, err := repo.List(ctx, packsFolder)
 	missing := func(p *backuppb.Pack) bool { return !files.Has(p.Name, p.Size) }
 	w.catalog = w.catalog.without(missing)
 	if newest != nil && slices.ContainsFunc(newest.Packs(), missing) {
-		w.complete = time.Time{}
+		w.completeUpTo = time.Time{}
 		w.damaged = true
 	}
 	w.packs.Store(new(w.catalog.packs))
@@ -160,18 +161,19 @@ func (w *Writer) continueFrom(newest *Loaded, cfg Config) {
 	w.began = newest.began
 	w.supersedes = newest.own().Supersedes
 	if newest.own().Lost == 0 && !newest.InFuture() {
-		w.complete = newest.Time
+		w.completeUpTo = newest.Time
 	}
 	if base.VerifiedNs > 0 {
 		w.verified = time.Unix(0, base.VerifiedNs)
 	}
-	if cfg.KeepIsDefault {
+	if cfg.KeepIsDefault { // a missing setting must not shorten the retention with which the backup was written
 		w.keep = max(time.Duration(base.KeepNs), w.keep)
 	}
 }
 
 // refuseOwnBucket keeps a store from backing up its own backup, over and over.
 func (w *Writer) refuseOwnBucket(ctx context.Context) error {
+	// The repository is inside this store if the store has the repository's key file, with the same ETag.
 	inside, err := w.repo.IsIn(ctx, func(bucket, key string) string {
 		o, _ := w.store.Client.GetObject(ctx, client.KeyRef{BucketRef: client.S3Bucket(bucket), Key: key}, "")
 		return o.ETag
@@ -240,7 +242,7 @@ func (w *Writer) Round(ctx context.Context, acceptLost bool) error {
 // tryRound is Round without the handling of a full repository.
 func (w *Writer) tryRound(ctx context.Context, acceptLost bool) (err error) {
 	defer func() {
-		w.failed = err != nil
+		w.lastRoundFailed = err != nil
 		w.packs.Store(new(w.catalog.packs))
 	}()
 	state, err := w.awaitState(ctx)
@@ -248,7 +250,7 @@ func (w *Writer) tryRound(ctx context.Context, acceptLost bool) (err error) {
 		return err
 	}
 	// MendKey also notices a swapped disk, which needs a new point even if the store has not changed.
-	if w.repo.OnDisk() && w.header.Index > 0 {
+	if w.repo.OnDisk() && w.header.Index > 0 { // without a chain to continue, a new point is written anyway
 		if _, err := w.repo.MendKey(ctx, w.last.Name()); err != nil {
 			return err
 		}
@@ -264,7 +266,7 @@ func (w *Writer) tryRound(ctx context.Context, acceptLost bool) (err error) {
 	}
 	r := round{state, acceptLost}
 	w.retryLost(ctx)
-	if w.failed {
+	if w.lastRoundFailed {
 		// Send only the blocks first, so that rounds that keep failing do not fill the repository with metadata.
 		err = w.withChanges(ctx, func(h ombackup.Header, blocks []ombackup.BlockPage, _ io.Reader) error {
 			_, err := w.sendBlocks(ctx, r, w.next(h), blocks, nil)
@@ -293,6 +295,7 @@ func (w *Writer) awaitState(ctx context.Context) (*ompb.BackupState, error) {
 		if err != nil {
 			return state, err
 		}
+		// The id of a recovery or a restore is its time in microseconds. It is 0 if there was none.
 		sinceRestore := time.Since(time.UnixMicro(int64(state.Recovery)))
 		if !state.Checking || sinceRestore > w.keep {
 			return state, nil
@@ -357,12 +360,13 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 		if err != nil {
 			return err
 		}
+		// Was history purged since the previous base? om's clock may be behind ours by clockSkew.
 		purged := time.Unix(0, state.PurgedNs).Add(clockSkew).After(w.chainBegan())
 		retired = w.retire(blocks, h.Time, purged)
 	}
 	// An unreadable block may still be in a pack that this round retires. So accept losses only after
 	// a failed round, when no packs with live pieces are retired.
-	r.acceptLost = r.acceptLost && w.failed
+	r.acceptLost = r.acceptLost && w.lastRoundFailed
 	lost, err := w.sendBlocks(ctx, r, point, blocks, retired)
 	if err != nil {
 		return err
@@ -372,7 +376,9 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 	}
 	file.Lost = uint64(len(lost))
 	file.IntervalNs = int64(w.interval)
-	file.Stopped = w.stopped
+	file.Stopped = w.finalRound
+	// The Writer takes over catalog and excess only after the commit. A point lists the packs that are in no point yet,
+	// which are at the end of the catalog. A base lists all packs.
 	catalog := w.catalog
 	excess := w.excess + size
 	file.Packs = catalog.packs[len(catalog.packs)-w.unsaved:]
@@ -383,7 +389,7 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 		file.Secure = h.Secure
 		file.SecretKey = r.SecretKey
 		file.EncryptionKeys = w.store.EncryptionKeys
-		file.VerifiedNs = max(w.verified.Unix(), 0) * int64(time.Second)
+		file.VerifiedNs = max(w.verified.Unix(), 0) * int64(time.Second) // 0 if no check has passed yet
 		if err := w.renewLocks(ctx, catalog.packs); err != nil {
 			return err
 		}
@@ -438,8 +444,11 @@ func (w *Writer) commit(ctx context.Context, point Point, file *backuppb.Point) 
 	if err := w.checkNumberFree(ctx, point); err != nil {
 		return err
 	}
+	// Our own point must not be taken for that of a rival, even if the write only seems to fail.
 	w.rivals.known[point.chain] = point
-	w.endChain() // if the outcome stays unknown, the chain ends here
+	// A failed write may still have stored the file, so the next point must then be a base. After a success, advanceTo
+	// lets the chain continue.
+	w.endChain()
 	if err := writePoint(ctx, w.repo, point.Name(), file, w.lockUntil()); err != nil {
 		return err
 	}
@@ -453,7 +462,7 @@ func (w *Writer) fetch(ctx context.Context) (h ombackup.Header, stream io.ReadCl
 		return h, nil, errors.New("no metadata server leads")
 	}
 	want := &ompb.GetBackup{WithBlocks: true, AtLeast: acknowledged, ExcludedBuckets: w.exclude}
-	if !w.baseDue(acknowledged) {
+	if !w.baseDue(acknowledged) { // naming the last point asks for the changes since then
 		want.Have = w.header.Index
 		want.Term = w.header.Term
 		want.Cluster = w.header.Cluster
@@ -480,9 +489,10 @@ func (w *Writer) baseDue(index uint64) bool {
 	if age >= w.keep/4 { // even an idle store needs a base from time to time, because that renews the locks
 		return true
 	}
-	if index == w.header.Index {
+	if index == w.header.Index { // nothing has changed since the last point
 		return false
 	}
+	// excess is positive once the changes in the chain have more than half the size of its base.
 	tooLarge := w.excess > 0 && age >= shortestChain
 	return age >= day || tooLarge
 }
@@ -521,6 +531,8 @@ func (w *Writer) writeMetadata(ctx context.Context, p Point, file *backuppb.Poin
 		return 0, err
 	}
 	_, err = io.Copy(z, from)
+	// The bytes that have not filled a file remain in MetadataEnd. A short rest stays there, inside the point's own
+	// file.
 	if err = cmp.Or(err, z.Close()); err == nil && len(file.MetadataEnd) > metadataInPoint {
 		err = out.flush()
 	}

@@ -134,7 +134,7 @@ func TestDamageBreaksAllLaterPoints(t *testing.T) {
 // After a failed round, a pack may have the only copy of a block, wherever in the pack or in om's list the block is.
 func TestANeededPackIsNotRetiredAfterAFailure(t *testing.T) {
 	for needed := range 5 {
-		w := &Writer{catalog: NewCatalog(nil), packSize: packSize, failed: true}
+		w := &Writer{catalog: NewCatalog(nil), packSize: packSize, lastRoundFailed: true}
 		addLacking(w.catalog, listOf(t, 5, func(int) uint64 { return 1 }), func(piece, *backuppb.Pack) {})
 		left := listOf(t, 5, func(i int) uint64 { return map[int]uint64{needed: 1}[i] })
 		if w.retire(left, time.Now(), true)[w.catalog.packs[0]] {

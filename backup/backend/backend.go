@@ -91,7 +91,7 @@ func (be *Backend) IsIn(ctx context.Context, etag func(bucket, key string) strin
 		return false, nil
 	}
 	own := etag(b.bucket, b.prefix+keyFile)
-	versions, err := be.stored(ctx, keyFile)
+	versions, err := be.storedVersions(ctx, keyFile)
 	return own != "" && slices.ContainsFunc(versions, func(v version) bool { return v.etag == own }), err
 }
 
@@ -174,7 +174,7 @@ func (be *Backend) Write(ctx context.Context, name string, data []byte, lockUnti
 // Read returns segment i of a file that was written with size bytes.
 func (be *Backend) Read(ctx context.Context, name string, size, i int64) ([]byte, error) {
 	return be.read(ctx, name, size, func(id string, size int64) ([]byte, error) {
-		return be.segments(ctx, name, id, size, i, i+1)
+		return be.readSegments(ctx, name, id, size, i, i+1)
 	})
 }
 
@@ -185,11 +185,11 @@ func (be *Backend) ReadAll(ctx context.Context, name string, size int64) ([]byte
 		// fetched. Packs are below this limit, and need only one request.
 		const maxUntestedSegments = 32
 		if segments(size) > maxUntestedSegments {
-			if _, err := be.segments(ctx, name, id, size, 0, 1); err != nil {
+			if _, err := be.readSegments(ctx, name, id, size, 0, 1); err != nil {
 				return nil, err
 			}
 		}
-		return be.segments(ctx, name, id, size, 0, segments(size))
+		return be.readSegments(ctx, name, id, size, 0, segments(size))
 	})
 }
 
@@ -201,6 +201,8 @@ func (be *Backend) read(ctx context.Context, name string, size int64,
 	if err == nil {
 		return data, nil
 	}
+	// failure is why some version could not be fetched: an outage, or a refusal, which is a lasting error of the
+	// bucket.
 	versions, failure := be.versions(ctx, name)
 	for _, v := range versions {
 		if data, err = try(v.id, plainSize(v.size)); err == nil {
@@ -224,10 +226,11 @@ func (be *Backend) read(ctx context.Context, name string, size int64,
 	return nil, fmt.Errorf("%s/%s is %w", be, name, ErrDamaged)
 }
 
-// segments returns the decrypted segments [first, end) of a version, or ErrDamaged if no key decrypts them.
-func (be *Backend) segments(ctx context.Context, name, id string, size, first, end int64) ([]byte, error) {
+// readSegments returns the decrypted segments [first, end) of a version, or ErrDamaged if no key decrypts them.
+func (be *Backend) readSegments(ctx context.Context, name, id string, size, first, end int64) ([]byte, error) {
 	off := first * sealedSegment
 	n := min(end*sealedSegment, sealedSize(size)) - off
+	// n is not positive if the version ends before the first segment. Such a version, like a missing one, is damaged.
 	for i := 0; i < len(be.keys) && n > 0; i++ {
 		// The bytes are fetched again for each key, because unseal overwrites them.
 		sealed, err := be.files.get(ctx, name, id, off, n)
@@ -241,14 +244,14 @@ func (be *Backend) segments(ctx context.Context, name, id string, size, first, e
 	return nil, ErrDamaged
 }
 
-// stored returns the versions with a prefix that are not void.
-func (be *Backend) stored(ctx context.Context, prefix string) ([]version, error) {
+// storedVersions returns the versions with a prefix that are not void.
+func (be *Backend) storedVersions(ctx context.Context, prefix string) ([]version, error) {
 	all, err := be.files.list(ctx, prefix)
 	return slices.DeleteFunc(all, func(v version) bool { return v.void }), err
 }
 
 func (be *Backend) versions(ctx context.Context, name string) ([]version, error) {
-	all, err := be.stored(ctx, name)
+	all, err := be.storedVersions(ctx, name)
 	return slices.DeleteFunc(all, func(v version) bool { return v.name != name }), err
 }
 

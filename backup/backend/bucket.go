@@ -66,6 +66,7 @@ func openBucket(o Options) (*s3Bucket, error) {
 		rest = rest[at+1:]
 	}
 	host, path, _ := strings.Cut(rest, "/")
+	// The added slash ends the prefix: "photos/a/b" gives the prefix "a/b/", and "photos" gives "".
 	bucket, prefix, _ := strings.Cut(strings.Trim(path, "/")+"/", "/")
 	b := &s3Bucket{bucket: bucket, prefix: prefix, attacked: o.Attacked, transport: o.Transport}
 	if b.transport == nil {
@@ -104,6 +105,7 @@ func (b *s3Bucket) put(ctx context.Context, name string, data []byte, lockUntil 
 	return stored.VersionID, err
 }
 
+// get returns up to n bytes of a version, from offset off on. The versionID "" stands for the current version.
 func (b *s3Bucket) get(ctx context.Context, name, versionID string, off, n int64) (data []byte, err error) {
 	if versionID == "" && !b.attacked.IsZero() {
 		// The current version may be the attacker's. After this error, the caller tries those from before the attack.
@@ -155,6 +157,7 @@ func (b *s3Bucket) versions(ctx context.Context, prefix string, visit func(name 
 	return err
 }
 
+// list returns all versions with a prefix. It marks those as void that must not be read as files of the backup.
 func (b *s3Bucket) list(ctx context.Context, prefix string) (files []version, err error) {
 	err = b.versions(ctx, prefix, func(name string, v minio.ObjectInfo) {
 		isFile := !v.IsDeleteMarker && name != ""
@@ -238,6 +241,7 @@ func (b *s3Bucket) lock(ctx context.Context, v version, until time.Time) error {
 	if err == nil {
 		return nil
 	}
+	// The bucket has refused. The lock that the version already has may be the reason.
 	mode, lockedUntil, _ := b.s3.GetObjectRetention(ctx, b.bucket, b.prefix+v.name, v.id)
 	isGovernance := mode != nil && *mode == minio.Governance
 	// If our access key may bypass a GOVERNANCE lock, it could also delete the version. So the mode must change.

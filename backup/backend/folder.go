@@ -99,6 +99,7 @@ func (f folder) read(name string, off, n int64) ([]byte, error) {
 		err = nil
 	}
 	if err == nil && reader.FoundBadSector() {
+		// A disk that is gone fails every read too. That is an outage, and must not look like a damaged file.
 		err = f.checkAnswers()
 	}
 	return data[:got], err

@@ -43,7 +43,7 @@ func passwordCipher(password string, salt []byte) cipher.AEAD {
 // keyFiles returns the contents of the oldest versions of both key files, at most this many of each, and an error if
 // any could not be read.
 func (be *Backend) keyFiles(ctx context.Context, most int) (contents map[version][]byte, failure error) {
-	versions, failure := be.stored(ctx, keyFile)
+	versions, failure := be.storedVersions(ctx, keyFile)
 	contents = map[version][]byte{}
 	seen := map[string]int{}
 	for _, v := range slices.Backward(versions) {
@@ -61,6 +61,7 @@ func (be *Backend) keyFiles(ctx context.Context, most int) (contents map[version
 
 // readKeys finds the keys that the password opens. There are several if somebody has added the key file of another
 // backup with the same password, or if two writers have begun the backup at the same time.
+// It stores the keys in be.keys. most is how many versions of each key file it tries at first.
 func (be *Backend) readKeys(ctx context.Context, password string, most int) error {
 	contents, err := be.keyFiles(ctx, most)
 	if len(contents) == 0 {
@@ -105,13 +106,14 @@ func newKeyFile(key []byte, password string, replaces [][]byte) ([]byte, error) 
 	return proto.Marshal(k)
 }
 
+// createKey begins a new backup in an empty repository: it writes the key files with a random key.
 func (be *Backend) createKey(ctx context.Context, password string) (err error) {
 	key := make([]byte, keySize)
 	_, _ = rand.Read(key) // never fails, see crypto/rand
 	if be.keyFile, err = newKeyFile(key, password, nil); err != nil {
 		return err
 	}
-	switch files, err := be.stored(ctx, ""); {
+	switch files, err := be.storedVersions(ctx, ""); {
 	case err != nil:
 		return err
 	case len(files) > 0:
@@ -122,6 +124,7 @@ func (be *Backend) createKey(ctx context.Context, password string) (err error) {
 	return be.writeKey(ctx, keyFile, keyCopy)
 }
 
+// writeKey stores the content of our key file under each of the names.
 func (be *Backend) writeKey(ctx context.Context, names ...string) error {
 	for _, name := range names {
 		locks, err := be.HasLocks(ctx)
@@ -171,7 +174,8 @@ func (be *Backend) VerifyKeyFiles(ctx context.Context) error {
 		be, bad[0], ErrDamaged, keyFile, keyCopy)
 }
 
-// checkThere tells a backup that lacks files from one whose disk is not mounted, or has been swapped.
+// checkThere returns nil if the repository is still the one that was opened. Callers use it to tell a missing file from
+// a disk that is not mounted (ErrNotThere) or has been swapped (ErrSwapped).
 func (be *Backend) checkThere(ctx context.Context) error {
 	switch bad, empty, err := be.badKeys(ctx); {
 	case err != nil:
@@ -195,11 +199,13 @@ func (be *Backend) MendKey(ctx context.Context, witness string) (mended []string
 	if err != nil {
 		return nil, err
 	}
+	// Our key must not be written into another backup. If the witness decrypts with that key, the backup is ours.
 	if len(bad) == 2 {
 		_, err = be.ReadAll(ctx, witness, 0) // with a wrong size, ReadAll takes the size from a listing
 	} else {
 		err = be.Probe(ctx)
 	}
+	// Key files also differ from ours after a change of the password, and must not be overwritten then.
 	if err == nil && len(bad) > 0 {
 		err = be.checkPassword(ctx)
 	}
@@ -216,7 +222,7 @@ func (be *Backend) LockKey(ctx context.Context, until time.Time) error {
 	if err != nil {
 		return err
 	}
-	versions, err := be.stored(ctx, keyFile)
+	versions, err := be.storedVersions(ctx, keyFile)
 	enough := until.Add(-time.Until(until) / 4)
 	for _, v := range versions {
 		inUse := v.isKeyFile() && !slices.Contains(replaced, v)
@@ -241,7 +247,7 @@ func (be *Backend) KeyVersions(ctx context.Context) (ids []string, err error) {
 
 // keyVersionIDs returns the ids of those versions of the key files that have one, the oldest first.
 func (be *Backend) keyVersionIDs(ctx context.Context) (ids []string, _ error) {
-	versions, err := be.stored(ctx, keyFile)
+	versions, err := be.storedVersions(ctx, keyFile)
 	for _, v := range slices.Backward(versions) {
 		if v.id != "" && v.id != "null" {
 			ids = append(ids, v.id)

@@ -44,6 +44,7 @@ func (be *Backend) List(ctx context.Context, folder string) (Files, error) {
 	var hidden error
 	for _, v := range versions {
 		rest, inside := strings.CutPrefix(v.name, folder)
+		// MinIO does not list the content of a folder if an object or a delete marker has the folder's name.
 		shadowsSubfolder := inside && isSubfolderName(rest)
 		if v.name == name || shadowsSubfolder {
 			hidden = hiddenBy(be.String() + "/" + v.name)
@@ -109,7 +110,7 @@ func (be *Backend) checkPrefix(ctx context.Context) error {
 func (be *Backend) WithPrefix(ctx context.Context, prefixes ...string) (Files, error) {
 	files := Files{}
 	for _, prefix := range prefixes {
-		versions, err := be.stored(ctx, prefix)
+		versions, err := be.storedVersions(ctx, prefix)
 		if err != nil {
 			return nil, be.explain("list", prefix, err)
 		}
@@ -121,7 +122,7 @@ func (be *Backend) WithPrefix(ctx context.Context, prefixes ...string) (Files, e
 }
 
 // Inventory returns at least the files below some folders, with one listing of a bucket. If a key file is missing, it
-// calls MendKey with witness.
+// writes that file again. witness names a file of the backup, which must decrypt if both key files are missing.
 func (be *Backend) Inventory(ctx context.Context, witness string, folders ...string) (Files, error) {
 	prefixes := []string{""}
 	if be.OnDisk() { // a disk may have other folders that cannot be read

@@ -37,8 +37,9 @@ func (be *Backend) Forget(files Files) {
 	be.written.next = nil
 }
 
-// CheckSame fails with ErrSwapped if the repository lacks a witness that is due. Otherwise the files written since the
-// previous call, if there are any, become due for the next call.
+// CheckSame fails with ErrSwapped if the repository was emptied, rolled back or replaced. It looks for the files that
+// were written just before the previous call (written.due). If they are there, the next call looks for the files
+// written since the previous call (written.next), if there are any.
 //
 // Invariant: each file is looked for after later files were written, and the next call looks for those. A rollback
 // that removes a file after its check also removes the later files, so it is always noticed.
@@ -60,7 +61,8 @@ func (be *Backend) CheckSame(ctx context.Context) error {
 	return err
 }
 
-// Probe fails if CheckSame would fail, but changes nothing.
+// Probe fails with ErrSwapped if the repository lacks one of the files that were written just before the last
+// CheckSame. Unlike CheckSame it changes nothing, so the next call looks for the same files.
 func (be *Backend) Probe(ctx context.Context) error {
 	be.written.mu.Lock()
 	due := be.written.due
@@ -84,7 +86,7 @@ func (be *Backend) lookFor(ctx context.Context, want version, listed map[string]
 	}
 	if listed[want.name] == nil {
 		// The packs of a round differ only after the last dash, so one request lists them all.
-		versions, err := be.stored(ctx, want.name[:strings.LastIndex(want.name, "-")+1])
+		versions, err := be.storedVersions(ctx, want.name[:strings.LastIndex(want.name, "-")+1])
 		if err != nil {
 			return err
 		}

@@ -12,7 +12,7 @@ const scanSegments = 8
 // return the errors of the stream. If a version of the file is damaged, consume is called again for the next version.
 func (be *Backend) Scan(ctx context.Context, name string, size int64, consume func(io.Reader) error) error {
 	_, err := be.read(ctx, name, size, func(id string, size int64) ([]byte, error) {
-		fetch := func(first, end int64) ([]byte, error) { return be.segments(ctx, name, id, size, first, end) }
+		fetch := func(first, end int64) ([]byte, error) { return be.readSegments(ctx, name, id, size, first, end) }
 		return nil, consume(&segmentReader{fetch: fetch, count: segments(size)})
 	})
 	return err

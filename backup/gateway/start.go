@@ -61,6 +61,8 @@ func Start(cfg Config, peers Peers, log zerolog.Logger) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The backup must be readable before S3 is served: by direct calls in this process, or else at an address that om
+	// knows.
 	if peers.UseBackup != nil {
 		peers.UseBackup(backups)
 	} else {

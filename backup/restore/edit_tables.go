@@ -27,7 +27,8 @@ type edit struct {
 	emptying *state.Emptying
 }
 
-// emptyExcluded returns raftnode.ErrEditAgain until the buckets that the backup has left out are empty.
+// emptyExcluded does one step of emptying the buckets that the backup has left out, because it lacks their blocks.
+// Until they are empty, it returns raftnode.ErrEditAgain, which asks for another call.
 func (e *edit) emptyExcluded(tx *table.Txn) error {
 	if e.emptying == nil {
 		excluded := state.ExcludedBuckets(tx, e.point.Files[0].ExcludedBuckets)
@@ -50,7 +51,7 @@ func (e *edit) emptyExcluded(tx *table.Txn) error {
 // apply replaces all datanodes by the backup, fits the redundancy to the new disks, and marks the store as a trial.
 func (e *edit) apply(tx *table.Txn) {
 	nodes := keysOf(table.Nodes.Iter(tx, nil))
-	e.small = len(nodes) < 3
+	e.small = len(nodes) < 3 // too few for three copies, so single copies were not the user's choice
 	for _, id := range nodes {
 		table.Nodes.Delete(tx, id)
 	}
@@ -66,7 +67,7 @@ func (e *edit) apply(tx *table.Txn) {
 		if e.fit(&b.Replication, &b.Scheme) {
 			e.Changed = append(e.Changed, "/"+b.Volume+"/"+b.Name)
 		}
-		b.Replication = e.grown(b.Replication)
+		b.Replication = e.liftForcedSingleCopy(b.Replication)
 		table.Buckets.Put(tx, name, b)
 	}
 	for _, id := range keysOf(table.Containers.Iter(tx, nil)) {
@@ -75,6 +76,7 @@ func (e *edit) apply(tx *table.Txn) {
 		table.Containers.Put(tx, id, c)
 	}
 	_, e.Objects = state.TotalUsage(tx)
+	// Paused makes the store a trial. Recovery numbers the new lineage, and must grow even if the clock is behind.
 	row := &ompb.RestoreInfo{Point: e.point.Name(), TimeNs: e.point.Time.UnixNano(), Bytes: e.Bytes, Paused: true,
 		Recovery: max(uint64(e.now.UnixMicro()), state.Recovery(tx)+1)}
 	for _, p := range e.last {
@@ -123,9 +125,9 @@ func (e *edit) fit(replication, scheme *string) bool {
 	return true
 }
 
-// grown returns the replication in the new store. A single copy that nobody has chosen becomes "", which stands for the
-// default of that store.
-func (e *edit) grown(replication string) string {
+// liftForcedSingleCopy returns the replication in the new store. A single copy that nobody has chosen becomes "",
+// which stands for the default of that store.
+func (e *edit) liftForcedSingleCopy(replication string) string {
 	wasForced := e.small && replication == ompb.ReplicationOne
 	if wasForced && len(e.Free) != 1 {
 		return ""
@@ -133,8 +135,9 @@ func (e *edit) grown(replication string) string {
 	return replication
 }
 
-// moveToBackup makes the backup the only replica of a container. The container is fenced, because no writer of the
-// original can commit a block here. So it is not preserved either, which would keep it from being encoded.
+// moveToBackup makes the backup the only replica of a container, records the blocks that the backup lacks, and adds
+// the container to the figures of the result. The container is fenced, because no writer of the original can commit a
+// block here. For the same reason it needs no Preserved flag, which would keep it from being encoded.
 func (e *edit) moveToBackup(tx *table.Txn, c *ompb.ContainerInfo) {
 	c.State = dnpb.ContainerState_CLOSED
 	c.Fenced = true
@@ -146,7 +149,7 @@ func (e *edit) moveToBackup(tx *table.Txn, c *ompb.ContainerInfo) {
 	if e.fit(&c.Replication, &c.Scheme) {
 		c.FixedScheme = false
 	}
-	c.Replication = e.grown(c.Replication)
+	c.Replication = e.liftForcedSingleCopy(c.Replication)
 	missing := &ompb.SetMissingBlocks{Container: c.Id}
 	for b := range state.BlocksOf(tx, c.Id, 0) {
 		if !b.Freed {
@@ -178,12 +181,13 @@ func (e *edit) moveToBackup(tx *table.Txn, c *ompb.ContainerInfo) {
 // schemeOf estimates how a container will be stored. Copies count as a scheme with one data shard.
 func (e *edit) schemeOf(c *ompb.ContainerInfo) ompb.Scheme {
 	s := ompb.ResolveScheme("", c.Scheme, ompb.SchemeAuto, func() ompb.Scheme {
+		// The new disks are not registered yet, so each is represented by an empty candidate.
 		return fleet.AutoScheme(make([]fleet.Candidate, len(e.Free)))
 	})
 	if c.UsedBytes/c.Blocks <= ompb.SmallBlock { // small objects are not encoded
 		s = s.Copies()
 	}
-	if s.Shards() == 0 {
+	if s.Shards() == 0 { // no erasure coding
 		copies := min(len(e.Free), 3)
 		return ompb.Scheme{Data: 1, Parity: copies - 1}
 	}

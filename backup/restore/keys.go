@@ -44,6 +44,7 @@ func TryKeys(ctx context.Context, repo *backend.Backend, last *backup.Loaded, ke
 	number := 0        // of the next point to try
 	tried := uint64(0) // the log index up to which all rows have their keys
 	_, _, err = raftnode.UnpackInSteps(filepath.Join(dir, "table"), z, func(tx *table.Txn) error {
+		// The tables are now at the log index tx.Index(). Try the points that this step has reached.
 		for ; number < len(last.Files) && last.Files[number].Index <= tx.Index(); number++ {
 			if ids := missingKeys(tx, tried, keyrings); len(ids) > 0 {
 				return &MissingKeysError{number, ids}

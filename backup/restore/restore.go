@@ -57,6 +57,7 @@ func Restore(ctx context.Context, repo *backend.Backend, point *backup.Loaded, o
 		return Result{}, err
 	}
 	var present []*backuppb.Pack
+	// why is the explanation for the user, in case the point turns out to lack blocks.
 	why := "the store could not read them when the restore point was made"
 	for _, p := range point.Packs() {
 		if files.Has(p.Name, p.Size) {
@@ -132,6 +133,7 @@ type metadata struct {
 	rest     []byte
 }
 
+// Read returns the compressed metadata of all points as one stream.
 func (m *metadata) Read(b []byte) (n int, err error) {
 	for len(m.rest) == 0 {
 		if len(m.points) == 0 {

@@ -58,6 +58,7 @@ type spaceWatch struct {
 }
 
 // check fails if the restore has made no progress for repairPatience, and the rest does not fit on the disks.
+// left is how many bytes are still only in the backup.
 func (w *spaceWatch) check(ctx context.Context, c statusSource, left uint64) error {
 	if left != w.left {
 		w.left = left
@@ -71,8 +72,9 @@ func (w *spaceWatch) check(ctx context.Context, c statusSource, left uint64) err
 	if err != nil {
 		return err
 	}
+	// Copies counts the copy jobs that are under way, and RoomBytes is the space for further objects.
 	mayContinue := status.Copies > 0 || status.RoomBytes >= left
-	if status.CheckFigures() != nil || mayContinue {
+	if status.CheckFigures() != nil || mayContinue { // while om is down, the status lacks these figures
 		return nil
 	}
 	return ozerr.New(ozerr.DiskFull, "%s are only in the backup, and the disks that work have space for %s: "+
