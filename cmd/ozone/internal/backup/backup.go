@@ -39,8 +39,8 @@ minute. "ozone backup run" adds one now.
 		newResumeCommand(s), newPasswordCommand(s), newForgetCommand(s))
 }
 
-// failed gives a code to an error of package backup, unless it begins with one.
-func failed(err error) error {
+// withCode gives a code to an error of package backup, unless it begins with one.
+func withCode(err error) error {
 	if err == nil || strings.HasPrefix(err.Error(), string(ozerr.CodeOf(err))+" ") {
 		return err
 	}
@@ -49,6 +49,7 @@ func failed(err error) error {
 
 // open opens a backup and lists its points, of which it must have one. If some may be hidden, it returns the others
 // with backend.ErrHidden.
+// Unless attacked is zero, everything that was stored after that time is ignored.
 func open(ctx context.Context, s *cli.Session, address string,
 	attacked time.Time) (*backend.Backend, []backup.Point, error) {
 	settings, err := s.OutgoingConfig()
@@ -63,7 +64,7 @@ func open(ctx context.Context, s *cli.Session, address string,
 	where.Attacked = attacked
 	repo, err := backend.Open(ctx, where, false)
 	if err != nil {
-		return nil, nil, failed(err)
+		return nil, nil, withCode(err)
 	}
 	if repo.AtMinIO() {
 		fmt.Fprintln(s.Err, "Note: at MinIO, a thief of the bucket's key can hide restore points. "+
@@ -73,7 +74,7 @@ func open(ctx context.Context, s *cli.Session, address string,
 	if err == nil && len(points) == 0 {
 		err = fmt.Errorf("the backup in %s has no complete restore point yet", repo)
 	}
-	return repo, points, failed(err)
+	return repo, points, withCode(err)
 }
 
 // timeOf returns the time of a point, rounded up so that --at finds the point with it.
@@ -102,9 +103,10 @@ func newListCommand(s *cli.Session) *cobra.Command {
 
   ozone backup list /mnt/usb/store1`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			repo, points, hidden := open(cmd.Context(), s, args[0], time.Time{})
-			if len(points) == 0 || backend.UnlessHidden(hidden) != nil {
-				return hidden
+			// If some points may be hidden, the visible ones are printed before the command fails.
+			repo, points, openErr := open(cmd.Context(), s, args[0], time.Time{})
+			if len(points) == 0 || backend.UnlessHidden(openErr) != nil {
+				return openErr
 			}
 			points, junk, err := backup.Genuine(cmd.Context(), repo, points)
 			for _, why := range junk {
@@ -116,7 +118,7 @@ func newListCommand(s *cli.Session) *cobra.Command {
 			if err == nil {
 				err = printPoints(s, points, all)
 			}
-			return cmp.Or(hidden, failed(err))
+			return cmp.Or(openErr, withCode(err))
 		},
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "one line for each restore point")
@@ -190,7 +192,7 @@ To try the encryption keys of the objects, the command unpacks the metadata in T
 			v, err := backup.Verify(cmd.Context(), repo, points, bar.Add)
 			bar.Close()
 			if err != nil {
-				return failed(err)
+				return withCode(err)
 			}
 			for _, junk := range v.Junk {
 				fmt.Fprintf(s.Err,
@@ -199,7 +201,7 @@ To try the encryption keys of the objects, the command unpacks the metadata in T
 			if len(v.Broken) == 0 {
 				err := cmp.Or(verifyKeys(cmd.Context(), s, repo, v), repo.VerifyKeyFiles(cmd.Context()))
 				if err != nil {
-					return failed(err)
+					return withCode(err)
 				}
 				return s.Printf("%s can be restored; %s were read.\n",
 					english.Plural(len(v.Intact), "restore point", ""),
@@ -219,7 +221,7 @@ func verifyKeys(ctx context.Context, s *cli.Session, repo *backend.Backend, v ba
 	if err != nil {
 		return err
 	}
-	configured, _ := backup.EncryptionKeys(settings) // see keyrings
+	configured, _ := backup.EncryptionKeys(settings) // if unreadable keys are needed, TryKeys names them
 	for _, chain := range v.Chains() {
 		last, _, err := backup.Choose(ctx, repo, v.Intact, backup.Wish{Name: chain[len(chain)-1].ShortName()})
 		if err != nil {

@@ -10,8 +10,8 @@ import (
 )
 
 func TestErrorsHaveOneCode(t *testing.T) {
-	for _, err := range []error{errors.New("down"), ozerr.New(ozerr.Unavailable, "down"), failed(errors.New("down"))} {
-		if got := failed(err).Error(); got != "UNAVAILABLE down" {
+	for _, err := range []error{errors.New("down"), ozerr.New(ozerr.Unavailable, "down"), withCode(errors.New("down"))} {
+		if got := withCode(err).Error(); got != "UNAVAILABLE down" {
 			t.Errorf("%v becomes %q", err, got)
 		}
 	}

@@ -82,7 +82,7 @@ func newRestoreCommand(s *cli.Session) *cobra.Command {
 				return err
 			}
 			if r.bucket != "" {
-				return failed(r.restoreBucket(cmd.Context(), args[0], repo, point))
+				return withCode(r.restoreBucket(cmd.Context(), args[0], repo, point))
 			}
 			var result restore.Result
 			err = cli.AsOwner(r.keysDir(), func() error {
@@ -90,7 +90,7 @@ func newRestoreCommand(s *cli.Session) *cobra.Command {
 				return err
 			})
 			if err != nil {
-				return failed(err)
+				return withCode(err)
 			}
 			return r.explain(repo, point, result, args[1:])
 		},
@@ -148,7 +148,7 @@ func (r *restoring) choose(ctx context.Context, address string) (*backend.Backen
 	case len(points) == 0 || backend.UnlessHidden(err) != nil:
 		return nil, nil, err
 	case err != nil && !r.Incomplete: // some points may be hidden
-		return nil, nil, failed(fmt.Errorf(
+		return nil, nil, withCode(fmt.Errorf(
 			"%w. --incomplete uses the restore points that are left", errors.Unwrap(err)))
 	case err != nil:
 		fmt.Fprintf(r.Err, "Warning: %v.\n", errors.Unwrap(err))
@@ -183,10 +183,11 @@ func (r *restoring) withAdvice(err error) error {
 		}
 		return ozerr.New(ozerr.InvalidArgument, "%v. Choose %s", err, strings.Join(choices, ", or "))
 	case !errors.Is(err, backup.ErrNoSuchPoint):
-		return failed(err)
+		return withCode(err)
 	case r.wish.Name != "":
 		return ozerr.New(ozerr.InvalidArgument, `%v: "ozone backup list --all" shows the names`, err)
 	}
+	// No point fits, and none was named, so the time of --at is too early.
 	return ozerr.New(ozerr.InvalidArgument, "the oldest restore point is from %s", timeOf(r.Points[0]))
 }
 
@@ -206,6 +207,7 @@ func (r *restoring) restore(ctx context.Context, repo *backend.Backend,
 		ignored = append(ignored, "om", raftnode.BuildingDir, "in_use.lock", "secret.key", disks.SSEKey,
 			adminkey.FileName)
 	}
+	// Both the data folders and om's directory must be empty. A cluster has only the latter.
 	if r.Free, err = prepare(r.folders, ignored); err == nil {
 		_, err = prepare([]string{r.Dir}, ignored)
 	}
@@ -217,7 +219,7 @@ func (r *restoring) restore(ctx context.Context, repo *backend.Backend,
 	defer func() {
 		if err != nil {
 			for path := range keys {
-				_ = os.Remove(path) // the next attempt names what is left
+				_ = os.Remove(path) // if this fails, the next attempt reports the file
 			}
 			_ = os.Remove(filepath.Join(r.Dir, raftnode.BuildingDir))
 			_ = os.Remove(filepath.Join(r.Dir, "in_use.lock"))
@@ -259,6 +261,7 @@ func keyrings(point *backup.Loaded, configured []byte) (rings []backup.Keyring) 
 }
 
 // noteFurtherKeys prints a note if the settings have keys that a restore point lacks, because objects may need them.
+// It reports whether there are such keys.
 func noteFurtherKeys(s *cli.Session, point *backup.Loaded, configuredKeys []byte) (noted bool) {
 	configured, err := sse.ParseKeyring(configuredKeys)
 	if err != nil {
@@ -363,6 +366,7 @@ func (r *restoring) explain(repo *backend.Backend, point *backup.Loaded, result 
 	if scheme, rest, isURL := strings.Cut(address, "://"); isURL {
 		address = scheme + "://KEY:SECRET@" + rest
 	}
+	// setting is what precedes "=ADDRESS" in the advice. After an attack, the store must only read the repository.
 	setting := "OZONE_BACKUP_TO"
 	if !r.Attacked.IsZero() {
 		setting = "OZONE_BACKUP_TO= OZONE_BACKUP_FROM" // the shell may still name the repository as the target
@@ -370,7 +374,7 @@ func (r *restoring) explain(repo *backend.Backend, point *backup.Loaded, result 
 	b.WriteString(aboutRootKeys(result.IAM.RootKeys(), !r.Attacked.IsZero()))
 	b.WriteString(whatToBring(result.IAM.ExpectsHTTPS()))
 	switch {
-	case r.folders == nil:
+	case r.folders == nil: // a cluster
 		fmt.Fprintf(&b, "Start this metadata server, then empty datanodes and other metadata servers, "+
 			"and gateways with\n\n  OZONE_BACKUP_PASSWORD\n  %s=%s\n",
 			strings.ReplaceAll(setting, " ", "\n  "), cli.ShellWord(address))

@@ -186,12 +186,13 @@ func (r *restoring) importBucket(ctx context.Context, from s3import.Endpoint, po
 	bar := cli.NewProgress(r.Err, -1, "restoring")
 	defer bar.Close()
 	defer ticks.Start(200*time.Millisecond, func(time.Time) { bar.Set(progress.CopiedBytes.Load()) })()
-	// A trial has the id of its original, and the owner of a bucket may not read its quota.
+	// The import must accept two objections. Its check of the source fails because a trial has the id of its original,
+	// and its check of the quota because the owner of a bucket may not read that setting.
 	accepted := []string{"different source", "unchecked setting quota of " + r.bucket}
 	err = s3import.Run(ctx, s3import.Options{From: from, To: to, Buckets: []string{r.bucket}, Threads: bucketThreads,
 		Restore: true, Policy: policy, Accept: accepted, Report: report}, &progress)
 	switch {
-	case err != nil && !errors.Is(err, s3import.Incomplete):
+	case err != nil && !errors.Is(err, s3import.Incomplete): // for Incomplete, only the counted differences matter
 		return 0, err
 	case differences > 0:
 		return 0, ozerr.New(s3import.Incomplete, "the bucket differs from the restore point as listed above. "+

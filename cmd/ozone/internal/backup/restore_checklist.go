@@ -21,8 +21,8 @@ func whatToBring(hadHTTPS bool) string {
 `
 }
 
-// aboutRootKeys names the access keys that new root credentials end. After an attack, the operator must choose among
-// them, so the command is not ready to paste.
+// aboutRootKeys lists the access keys that a new root password disables, with the command that enables them again.
+// After an attack, the operator must choose among them, so the command has a placeholder instead of their ids.
 func aboutRootKeys(keys []iam.RootKey, attacked bool) string {
 	if len(keys) == 0 {
 		return ""

@@ -59,7 +59,7 @@ than mini.backup.keep (30 days). An interrupted run continues where it was.
 					return err
 				}
 				if store.EncryptionKeys, err = encryptionKeys(s, settings, om); err != nil {
-					return failed(err)
+					return withCode(err)
 				}
 				if err := compareKeys(cmd.Context(), &store, withoutKeys); err != nil {
 					return err
@@ -71,7 +71,7 @@ than mini.backup.keep (30 days). An interrupted run continues where it was.
 				cfg.Memory = cfg.Memory.Gateway() // the command often runs in the container of the store
 				err = runAsOwner(cmd.Context(), s, store, cfg, args[0], create)
 				if err != nil || withoutKeys {
-					return failed(err)
+					return withCode(err)
 				}
 				return store.TryKeys(cmd.Context()) // only now, because a lost key must not prevent the backup
 			})
@@ -126,7 +126,8 @@ func withStore(ctx context.Context, s *cli.Session, f func(store backup.Store, o
 	if err != nil {
 		return err
 	}
-	_, disconnect, err := s.Connect(ctx, addresses, key) // it says at once if no store runs
+	// This connection only serves to fail at once if no store runs. The backup needs a client of each single om.
+	_, disconnect, err := s.Connect(ctx, addresses, key)
 	if err != nil {
 		return err
 	}
@@ -199,7 +200,7 @@ func run(ctx context.Context, s *cli.Session, store backup.Store, repo *backend.
 	})()
 	var total uint64
 	for attempt := 1; ; attempt++ {
-		acceptLost := attempt == attempts
+		acceptLost := attempt == attempts // the last round makes its point even without the unreadable blocks
 		err := w.Round(ctx, acceptLost)
 		sent, _ := w.Progress()
 		total += sent
