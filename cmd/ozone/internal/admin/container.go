@@ -72,7 +72,7 @@ func (o *containerListOptions) wants(c *ompb.ContainerInfo) bool {
 		return false
 	case o.config.Scheme == client.SchemeAuto: // --type EC, with any scheme
 		return encoded
-	case o.config.Scheme == client.SchemeNone:
+	case o.config.Scheme == client.SchemeNone: // --type RATIS, or a number of copies
 		hasWantedCopies := o.config.Replication == "" || o.config.Replication == c.Replication
 		return !encoded && hasWantedCopies
 	}

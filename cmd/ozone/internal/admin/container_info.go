@@ -115,7 +115,7 @@ func replicationText(c *ompb.ContainerInfo) string {
 		}
 		return "RATIS/" + c.Replication
 	}
-	if c.WaitsFor == "" {
+	if c.WaitsFor == "" { // no conversion is pending
 		return name(schemeOf(c))
 	}
 	return fmt.Sprintf("%s, to become %s: waiting %s", name(schemeOf(c)), name(c.WantedScheme),
@@ -127,9 +127,9 @@ func replicaLine(r *ompb.ReplicaInfo, known map[string]client.NodeInfo) string {
 		cmp.Or(replicaState(r), "not there"), r.Blocks, r.UsedBytes,
 		r.Node, cmp.Or(known[r.Node].Host, "unknown"), r.NodeHealth, opStateOf(r))
 	if r.Shard != nil {
-		line += fmt.Sprintf("; ReplicaIndex: %d", *r.Shard+1) // as in Ozone
+		line += fmt.Sprintf("; ReplicaIndex: %d", *r.Shard+1) // Ozone counts shards from 1
 	}
-	if !r.Member {
+	if !r.Member { // om has not assigned the container to this datanode
 		line += "; not wanted there"
 	}
 	return line

@@ -25,7 +25,8 @@ type missingObject struct {
 	Datanodes []string `json:"datanodes,omitempty"`
 }
 
-// missingObjects returns the objects that cannot be read, and notes if there are more.
+// missingObjects collects the unreadable objects that the listing "each" yields. Unless all is set, it stops after
+// maxMissing of them, and says so on notes.
 func missingObjects(ctx context.Context, all bool, each func(context.Context, func(client.MissingObject) error) error,
 	notes io.Writer) ([]missingObject, error) {
 	list := []missingObject{}

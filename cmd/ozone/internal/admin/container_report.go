@@ -54,6 +54,7 @@ type containerReport struct {
 var containerHealths = []string{"UNDER_REPLICATED", "MIS_REPLICATED", "OVER_REPLICATED", "MISSING", "UNHEALTHY",
 	"EMPTY", "HEALTHY"}
 
+// runContainerReport prints the counts of containers, and the objects that cannot be read: the first ones, or all.
 func runContainerReport(ctx context.Context, asJSON, all bool, c cli.Cluster, out, notes io.Writer) error {
 	r, err := c.Replication(ctx)
 	if err != nil {
@@ -76,7 +77,8 @@ func runContainerReport(ctx context.Context, asJSON, all bool, c cli.Cluster, ou
 	if asJSON {
 		stats := counts(containerStates, r.ByState)
 		for _, health := range containerHealths {
-			stats[health] = max(stats[health], r.ByHealth[health]) // UNHEALTHY is also a state
+			// States and healths share one map. UNHEALTHY is both, and gets the larger of its two counts.
+			stats[health] = max(stats[health], r.ByHealth[health])
 		}
 		return cli.PrintJSON(out, containerReport{
 			Time:     cli.Time(r.Reported),

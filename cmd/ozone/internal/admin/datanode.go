@@ -91,7 +91,7 @@ func (o datanodeListOptions) wants(n client.NodeInfo) bool {
 // list returns the datanodes that the flags select.
 func (o datanodeListOptions) list(ctx context.Context, c cli.Cluster) ([]client.NodeInfo, error) {
 	err := cmp.Or(checkState(o.state, healthy, "STALE", "DEAD"),
-		checkState(o.opState, opInService, opDecommissioning, opDecommissioned, opEntering, opInMaintenance))
+		checkState(o.opState, opInService, opDecommissioning, opDecommissioned, opEnteringMaintenance, opInMaintenance))
 	if err != nil {
 		return nil, err
 	}

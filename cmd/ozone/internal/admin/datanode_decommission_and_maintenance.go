@@ -17,25 +17,25 @@ import (
 
 // Operational states, by Ozone's names.
 const (
-	opInService       = "IN_SERVICE"
-	opDecommissioning = "DECOMMISSIONING"
-	opDecommissioned  = "DECOMMISSIONED"
-	opInMaintenance   = "IN_MAINTENANCE"
-	opEntering        = "ENTERING_MAINTENANCE"
+	opInService           = "IN_SERVICE"
+	opDecommissioning     = "DECOMMISSIONING"
+	opDecommissioned      = "DECOMMISSIONED"
+	opInMaintenance       = "IN_MAINTENANCE"
+	opEnteringMaintenance = "ENTERING_MAINTENANCE"
 )
 
 // nodeChange is a change of state of some datanodes.
 type nodeChange struct {
-	state string
-	said  string // printed, before the names
-	end   int    // hours
-	force bool
+	state   string
+	heading string // printed, before the names
+	end     int    // hours
+	force   bool
 
 	dryRun bool
 }
 
 func newDecommissionCommand(s *cli.Session) *cobra.Command {
-	o := nodeChange{state: opDecommissioning, said: "Started decommissioning datanode(s):"}
+	o := nodeChange{state: opDecommissioning, heading: "Started decommissioning datanode(s):"}
 	cmd := nodeCommand(s, &o, "decommission", "Take datanodes out of service permanently",
 		`Take datanodes out of service permanently. They receive no new data, and their containers
 are copied to other datanodes. When that is done they are DECOMMISSIONED and can be shut
@@ -49,7 +49,7 @@ down. The command fails if too few datanodes would remain.
 }
 
 func newRecommissionCommand(s *cli.Session) *cobra.Command {
-	return nodeCommand(s, &nodeChange{state: opInService, said: "Started recommissioning datanode(s):"},
+	return nodeCommand(s, &nodeChange{state: opInService, heading: "Started recommissioning datanode(s):"},
 		"recommission", "Take datanodes back into service",
 		`Take datanodes back into service, from decommissioning or maintenance.
 
@@ -57,7 +57,7 @@ func newRecommissionCommand(s *cli.Session) *cobra.Command {
 }
 
 func newMaintenanceCommand(s *cli.Session) *cobra.Command {
-	o := nodeChange{state: opEntering, said: "Entering maintenance mode on datanode(s):"}
+	o := nodeChange{state: opEnteringMaintenance, heading: "Entering maintenance mode on datanode(s):"}
 	cmd := nodeCommand(s, &o, "maintenance", "Prepare datanodes for a temporary shutdown",
 		`Prepare datanodes for a temporary shutdown. They receive no new data. As soon as enough
 replicas are elsewhere (hdds.scm.replication.maintenance.replica.minimum) they are
@@ -70,6 +70,7 @@ IN_MAINTENANCE and can be shut down; their containers are not copied meanwhile.
 	return cmd
 }
 
+// nodeCommand returns a command that applies the change o to the datanodes in its arguments.
 func nodeCommand(s *cli.Session, o *nodeChange, name, short, long string) *cobra.Command {
 	return &cobra.Command{
 		Use: name + " <datanode...>", Short: short,
@@ -98,7 +99,8 @@ func runNodeChange(ctx context.Context, o nodeChange, names []string, now time.T
 	if err != nil {
 		return err
 	}
-	if o.state == opEntering {
+	// The end of a maintenance would put decommissioned datanodes back into service.
+	if o.state == opEnteringMaintenance {
 		if chosen, err = withoutRetired(chosen); err != nil {
 			return err
 		}
@@ -116,10 +118,10 @@ func runNodeChange(ctx context.Context, o nodeChange, names []string, now time.T
 		return printPlan(ctx, c, &ompb.Plan{NodeStates: states}, out)
 	}
 	var until time.Time
-	if o.end > 0 {
+	if o.end > 0 { // --end: the hours that a maintenance lasts
 		until = now.Add(time.Duration(o.end) * time.Hour)
 	}
-	fmt.Fprintln(out, o.said)
+	fmt.Fprintln(out, o.heading)
 	for _, n := range chosen {
 		if err := c.SetNodeState(ctx, n.ID, o.state, until); err != nil {
 			return err
@@ -136,6 +138,7 @@ func withoutRetired(chosen []client.NodeInfo) (rest []client.NodeInfo, _ error) 
 		if n.OpState != opDecommissioned {
 			rest = append(rest, n)
 		}
+		// This is tested inside the loop, at the last datanode, because the message needs a datanode to name.
 		noneRemains := i == len(chosen)-1 && len(rest) == 0
 		if n.OpState == opDecommissioning || noneRemains {
 			return nil, ozerr.New(ozerr.InvalidArgument, "a maintenance would cancel the decommissioning of %s (%s): "+
@@ -145,8 +148,8 @@ func withoutRetired(chosen []client.NodeInfo) (rest []client.NodeInfo, _ error) 
 	return rest, nil
 }
 
-// findNodes finds datanodes by id, host or address. With wholeHosts, a host stands for all its datanodes, unless those
-// are all datanodes of the store.
+// findNodes finds datanodes by id, host or address. Each name must match exactly one datanode. With wholeHosts, a name
+// may match several, such as those of one host, but not every datanode of the store.
 func findNodes(all []client.NodeInfo, names []string, wholeHosts bool) ([]client.NodeInfo, error) {
 	var out []client.NodeInfo
 	for _, name := range names {

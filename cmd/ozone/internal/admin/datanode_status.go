@@ -40,17 +40,18 @@ ozone.om.open.key.expire.threshold after it closed, because a slow writer may st
 	}
 }
 
+// runDecommissionStatus prints each decommissioning datanode, and why containers still need it.
 func runDecommissionStatus(ctx context.Context, c cli.Cluster, out io.Writer) error {
 	all, err := c.ListNodes(ctx)
 	if err != nil {
 		return err
 	}
-	inService := remaining(all, nil)
+	inService := remaining(all, nil) // the number of living datanodes in service
 	leaving := slices.DeleteFunc(all, func(n client.NodeInfo) bool { return n.OpState != opDecommissioning })
-	left := map[string][]*ompb.ContainerInfo{}
+	containersOn := map[string][]*ompb.ContainerInfo{}
 	err = containers(ctx, c).Each(func(info *ompb.ContainerInfo) error {
 		for _, id := range info.Nodes {
-			left[id] = append(left[id], info)
+			containersOn[id] = append(containersOn[id], info)
 		}
 		return nil
 	})
@@ -60,10 +61,10 @@ func runDecommissionStatus(ctx context.Context, c cli.Cluster, out io.Writer) er
 	fmt.Fprintf(out, "Decommission Status: %s - %d node(s)\n", opDecommissioning, len(leaving))
 	for _, n := range leaving {
 		if _, err := fmt.Fprintf(out, "\nDatanode: %s (%s/%s/%s/0 pipelines)\nContainers left: %d\n",
-			n.ID, rackOf(n), hostOf(n.Address), n.Host, len(left[n.ID])); err != nil {
+			n.ID, rackOf(n), hostOf(n.Address), n.Host, len(containersOn[n.ID])); err != nil {
 			return err
 		}
-		printWaits(out, left[n.ID], inService)
+		printWaits(out, containersOn[n.ID], inService)
 	}
 	return nil
 }
@@ -89,6 +90,7 @@ func printWaits(out io.Writer, left []*ompb.ContainerInfo, inService int) {
 
 // waitsFor says why a container still needs a decommissioning datanode. inService is the number of other datanodes.
 func waitsFor(c *ompb.ContainerInfo, inService int) string {
+	// For whole copies, ParseScheme returns the zero scheme, which has no shards.
 	present, _ := client.ParseScheme(schemeOf(c))
 	wanted, _ := client.ParseScheme(cmp.Or(c.WantedScheme, schemeOf(c)))
 	// The container can leave the datanode in either scheme, so the one with fewer shards counts.
@@ -103,7 +105,7 @@ func waitsFor(c *ompb.ContainerInfo, inService int) string {
 		return "without a replica on a living datanode"
 	case c.Health == "UNHEALTHY":
 		return "with damaged replicas only"
-	case c.Health == "EMPTY" && c.Fenced:
+	case c.Health == "EMPTY" && c.Fenced: // until it is fenced, a slow writer may still use an empty container
 		return "without an object, to be cleared"
 	case c.Health == "EMPTY":
 		return "without a block, to be fenced"

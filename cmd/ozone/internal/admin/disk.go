@@ -159,11 +159,12 @@ func newDiskChangeCommand(s *cli.Session, use, short, long string,
 			if add != "" {
 				awaitDatanode(ctx, c, add)
 			}
+			// A small new disk can lower the usable space, so the space of the empty store is compared.
 			before := status.RoomWhenEmptyBytes
 			if status, err = c.Status(ctx); err != nil {
 				return err
 			}
-			if remove == "" && status.CheckFigures() == nil {
+			if remove == "" && status.CheckFigures() == nil { // a plain addition, and the sizes are known
 				fmt.Fprint(s.Out, smallDiskWarning(add, before, status.RoomWhenEmptyBytes))
 			}
 			fmt.Fprint(s.Out, unfinishedWork(status, remove != ""))
@@ -181,6 +182,7 @@ func newDiskChangeCommand(s *cli.Session, use, short, long string,
 func awaitDatanode(ctx context.Context, c cli.Cluster, folder string) {
 	ctx, cancel := context.WithTimeout(ctx, firstReportTimeout)
 	defer cancel()
+	// The datanode reports its own directory, which is directly below the folder of the disk.
 	isInFolder := func(d client.DiskInfo) bool { return filepath.Dir(d.Path) == folder && d.Capacity > 0 }
 	hasReported := func(n client.NodeInfo) bool {
 		return n.Health == "HEALTHY" && slices.ContainsFunc(n.Disks, isInFolder)
@@ -211,9 +213,12 @@ func smallDiskWarning(folder string, before, after uint64) string {
 }
 
 // unfinishedWork says what goes on after a change of the disks, which the table of the disks does not show.
+// removed says that the command has removed or replaced a disk.
 func unfinishedWork(status client.ClusterStatus, removed bool) string {
-	isEmptied := func(d client.StoreDisk) bool { return d.State == client.DiskLeaving && d.ID != "" }
-	if slices.ContainsFunc(status.Disks, isEmptied) {
+	// A leaving disk with an id still works, and its data are being moved. If a removal has left no such disk, the
+	// removed one was lost.
+	isBeingEmptied := func(d client.StoreDisk) bool { return d.State == client.DiskLeaving && d.ID != "" }
+	if slices.ContainsFunc(status.Disks, isBeingEmptied) {
 		return "Keep a leaving disk until \"ozone admin disk list\" says that it was removed.\n" +
 			"That needs space on the other disks: see \"ozone admin status\".\n\n"
 	} else if removed {

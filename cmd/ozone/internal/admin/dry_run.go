@@ -18,24 +18,25 @@ func dryRunFlag(f *pflag.FlagSet, dryRun *bool) {
 	f.BoolVar(dryRun, "dry-run", false, "only show which containers would be copied, moved and removed")
 }
 
-// printPlan prints what om would do.
-func printPlan(ctx context.Context, c cli.Cluster, a *ompb.Plan, out io.Writer) error {
+// printPlan prints the steps that om would take under an assumption, such as a running balancer or new states of
+// datanodes. With nil, it prints those for the cluster as it is.
+func printPlan(ctx context.Context, c cli.Cluster, assumption *ompb.Plan, out io.Writer) error {
 	nodes, err := c.ListNodes(ctx)
 	if err != nil {
 		return err
 	}
-	steps, err := c.Plan(ctx, a)
+	steps, err := c.Plan(ctx, assumption)
 	if err != nil {
 		return err
 	}
 	names := map[string]string{}
-	hosts := map[string]int{}
+	nodesOnHost := map[string]int{}
 	for _, n := range nodes {
-		hosts[n.Host]++
+		nodesOnHost[n.Host]++
 	}
 	for _, n := range nodes {
 		names[n.ID] = n.Host
-		if hosts[n.Host] > 1 { // only the port tells the datanodes of one host apart
+		if nodesOnHost[n.Host] > 1 { // only the port tells the datanodes of one host apart
 			names[n.ID] = n.Address
 		}
 	}

@@ -32,7 +32,8 @@ type storedJSON struct {
 	DiskBytes  uint64 `json:"diskBytes"`
 }
 
-// encodingJSONOf returns nil if om is too old to report it.
+// encodingJSONOf returns the report about erasure coding for --json. It returns nil if om is too old to send that
+// report, which an empty DefaultScheme shows.
 func encodingJSONOf(r client.EncodingReport) *encodingJSON {
 	if r.DefaultScheme == "" {
 		return nil

@@ -109,6 +109,7 @@ func setPeriod(o *client.ReleaseOptions, since, until string) (err error) {
 	}
 	end, ok := sh.ParseTime(until, time.Now())
 	isValid := ok && end.Unix() > 0
+	// Although the message says "now", a time up to a day ahead is tolerated.
 	tomorrow := time.Now().AddDate(0, 0, 1)
 	isInRange := end.After(o.Since) && !end.After(tomorrow)
 	if !isValid || !isInRange {
@@ -119,6 +120,8 @@ func setPeriod(o *client.ReleaseOptions, since, until string) (err error) {
 }
 
 // releaseEverywhere releases locks in all buckets, prints the counts, and returns their sum.
+// With o.DryRun, or without a user or an access key in o, it only counts. After most errors it goes on with the other
+// buckets, and returns the first error.
 func releaseEverywhere(ctx context.Context, out io.Writer, c cli.Cluster,
 	o client.ReleaseOptions) (versions uint64, err error) {
 	buckets, err := presentAndDeletedBuckets(ctx, c)
@@ -150,8 +153,8 @@ func releaseEverywhere(ctx context.Context, out io.Writer, c cli.Cluster,
 	return versions, err
 }
 
-// presentAndDeletedBuckets returns the buckets that have a name in S3, and the deleted buckets. It leaves out the other
-// buckets, because no access key reaches them.
+// presentAndDeletedBuckets returns the existing and the deleted buckets that have a name in S3, which is what listings
+// without a volume return. The other buckets do not matter, because no access key reaches them.
 func presentAndDeletedBuckets(ctx context.Context, c cli.Cluster) (found []client.Bucket, err error) {
 	o := client.ListBucketsOptions{Limit: cli.ListPage}
 	for more := true; more; {

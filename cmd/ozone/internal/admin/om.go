@@ -65,7 +65,7 @@ func addServiceID(s *cli.Session, cmd *cobra.Command) {
 		} else if err == nil && own != id {
 			err = fmt.Errorf("the configured service is %q", own)
 		}
-		return ozerr.Wrap(ozerr.InvalidArgument, err, "--service-id %s", id)
+		return ozerr.Wrap(ozerr.InvalidArgument, err, "--service-id %s", id) // nil if err is nil
 	}
 }
 
@@ -121,6 +121,7 @@ it join again, empty its directory.
 
 // runOMDecommission removes node from the group. If node leads, another om becomes leader
 // first.
+// host guards against a wrong id: unless it is "", node must be on that host.
 func runOMDecommission(ctx context.Context, s *cli.Session, node, host string, c cli.Cluster) error {
 	list, err := c.Roles(ctx)
 	if err != nil {

@@ -65,7 +65,8 @@ func adoptOnceStarted(ctx context.Context, s *cli.Session, op *ompb.AdoptDatanod
 	}
 }
 
-// reportAdoption fails only for datanodes that are running. Others may have been lost long ago.
+// reportAdoption prints the result of "om adopt". It fails if a running datanode was not adopted. Datanodes that are
+// not running get only a note, because they may have been lost long ago.
 func reportAdoption(out io.Writer, result *ompb.Adoption) error {
 	fmt.Fprintf(out, "Adopted %s.\n", english.Plural(len(result.Adopted), "datanode", ""))
 	if len(result.Failed) > 0 {

@@ -48,9 +48,11 @@ func everyOM(s *cli.Session) (*omclient.Client, error) {
 
 // backupOM copies the metadata into dir, from the first om that can deliver it.
 func backupOM(ctx context.Context, s *cli.Session, oms *omclient.Client, dir string) error {
-	if _, err := ombackup.List(dir); errors.Is(err, dataformat.ErrOlder) { // a restore could not use the folder
+	// A restore refuses a folder that has backups in an older format, so a new backup there would be useless.
+	if _, err := ombackup.List(dir); errors.Is(err, dataformat.ErrOlder) {
 		return ozerr.Wrap(ozerr.InvalidArgument, err, "back up the metadata")
 	}
+	// A backup that reaches the raft index minIndex has every change that was acknowledged before this call.
 	sources, minIndex, hasLeader := ombackup.Sources(ctx, oms.OMs())
 	if len(sources) == 0 {
 		return ozerr.New(ozerr.Unavailable,

@@ -88,10 +88,11 @@ func refuseWithLeader(ctx context.Context, s *cli.Session, cluster string) error
 		return err
 	}
 	if cluster != "" {
-		// Only a leader of this cluster counts. Oms that have lost their disks form a new cluster with its own leader.
+		// Join limits the requests to the oms of this cluster. Oms that have lost their disks form a new cluster, whose
+		// leader must not count.
 		oms.Join(cluster)
 	}
-	_, _, hasLeader := ombackup.Sources(ctx, oms.OMs())
+	_, _, hasLeader := ombackup.Sources(ctx, oms.OMs()) // asks each om whether it leads
 	if hasLeader && len(oms.OMs()) > 1 {
 		err = ozerr.New(ozerr.InvalidRequest, "the metadata servers have a leader, so nothing is lost: "+
 			"start this metadata server, with an empty directory if it cannot use this one")

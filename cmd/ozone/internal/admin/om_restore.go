@@ -55,6 +55,8 @@ They keep all their blocks, also those that the backup does not know.
 	return cmd
 }
 
+// restoreOM makes the metadata directory "to" for the om with this id. from is a backup file, or a directory, of whose
+// backups the newest undamaged one is used.
 func restoreOM(ctx context.Context, s *cli.Session, from, to, id string) error {
 	path, h, skipped, err := ombackup.Find(from)
 	if err != nil {
@@ -70,6 +72,7 @@ func restoreOM(ctx context.Context, s *cli.Session, from, to, id string) error {
 	if err != nil {
 		return err
 	}
+	// If root runs the command, the files must still belong to the user of the server.
 	err = cli.AsOwner(to, func() error { return raftnode.Restore(to, id, stream, time.Now()) })
 	if err := errors.Join(err, stream.Close()); err != nil {
 		return ozerr.Wrap(ozerr.InvalidArgument, err, "restore %s", path)

@@ -29,7 +29,7 @@ func newRolesCommand(s *cli.Session) *cobra.Command {
 		switch {
 		case asTable:
 			return printRolesTable(s, group)
-		case asJSON && cmd.Parent().Name() == "scm":
+		case asJSON && cmd.Parent().Name() == "scm": // this command is also "admin scm roles", whose JSON differs
 			return printSCMRoles(s, group)
 		}
 		return printRoles(s, asJSON, group)
@@ -50,6 +50,8 @@ type roleJSON map[string]struct {
 	Trouble    string `json:"trouble,omitempty"`
 }
 
+// printRoles prints each om with its raft role and its problems, as lines or as JSON. The lines are followed by a note
+// about an outage of the group, if there is one.
 func printRoles(s *cli.Session, asJSON bool, group client.Roles) error {
 	err := cli.PrintList(s.Out, asJSON, group.Roles, func(r client.Role) (any, string) {
 		host := hostOf(r.Address)

@@ -78,7 +78,8 @@ func runOMStatus(ctx context.Context, s *cli.Session, c cli.Cluster) error {
 	if err != nil {
 		return err
 	}
-	if err := printRoles(s, false, group); err != nil {
+	const asJSON = false
+	if err := printRoles(s, asJSON, group); err != nil {
 		return err
 	}
 	hint := ""

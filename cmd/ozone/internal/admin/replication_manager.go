@@ -10,7 +10,7 @@ import (
 
 func newReplicationManagerCommand(s *cli.Session) *cobra.Command {
 	var dryRun bool
-	run := func(name, short, said string, start bool) *cobra.Command {
+	newStartOrStop := func(name, short, confirmation string, start bool) *cobra.Command {
 		return &cobra.Command{
 			Use: name, Short: short,
 			Long: short + `. It runs on the leading metadata server; a new
@@ -21,7 +21,7 @@ leader starts it again.
 				if dryRun {
 					return printPlan(ctx, c, nil, s.Out)
 				}
-				return s.Done(c.RunReplication(ctx, start), "%s\n", said)
+				return s.Done(c.RunReplication(ctx, start), "%s\n", confirmation)
 			}),
 		}
 	}
@@ -39,7 +39,7 @@ leader starts it again.
 			return s.Done(err, "ReplicationManager is %s.\n", state)
 		}),
 	}
-	start := run("start", "Start the replication manager", "Starting ReplicationManager...", true)
+	start := newStartOrStop("start", "Start the replication manager", "Starting ReplicationManager...", true)
 	dryRunFlag(start.Flags(), &dryRun)
 	return cli.NewGroup("replicationmanager", "Start and stop the replication manager",
 		`Start and stop the replication manager, which restores lost replicas and removes excess
@@ -48,5 +48,5 @@ ones.
   ozone admin replicationmanager status`,
 		status,
 		start,
-		run("stop", "Stop the replication manager", "Stopping ReplicationManager...", false))
+		newStartOrStop("stop", "Stop the replication manager", "Stopping ReplicationManager...", false))
 }

@@ -82,24 +82,26 @@ func (r *revocation) run(ctx context.Context, dryRun, yes bool) error {
 	if err := r.makePlan(ctx, time.Now()); err != nil {
 		return err
 	}
-	var failed error
+	var disableErr error // returned only at the end, so that the findings are printed in any case
 	if !dryRun {
 		needsConsent := len(r.plan.Steps) > 0 && !yes
 		if needsConsent && !cli.AskYes(r.s) {
 			return ozerr.New(ozerr.Canceled, "nothing was changed: answer 'yes', or use -y")
 		}
-		failed = r.disable(ctx)
+		disableErr = r.disable(ctx)
 	}
 	if len(r.plan.Disabled) > 0 {
 		fmt.Fprintf(r.s.Out, "Disabled: %s.\n", cli.OneLine(strings.Join(r.plan.Disabled, ", ")))
 	}
+	// If the root password was stolen and has been changed, root's later actions count as legitimate.
 	if at, ok := r.plan.RootLockedOut(); ok {
 		fmt.Fprintf(r.s.Out, "The root password of %s is trusted. "+
 			"If the compromise was later, change the password again.\n", at.Format(time.DateTime))
 	}
 	found, err := r.list(ctx)
 	printFindings(r.s.Out, found)
-	err = errors.Join(failed, r.checkRefused(), err, r.checkHistory())
+	// The revocation also fails if om has refused a step, or if the history does not go back to --since.
+	err = errors.Join(disableErr, r.checkRefused(), err, r.checkHistory())
 	switch {
 	case err != nil:
 		return err
@@ -115,6 +117,7 @@ func (r *revocation) run(ctx context.Context, dryRun, yes bool) error {
 }
 
 // makePlan replaces r.plan with a plan for the present state of IAM, and prints the steps that are new.
+// began is the start of the revocation: if a role was stolen, the plan ends the sessions from before that time.
 func (r *revocation) makePlan(ctx context.Context, began time.Time) error {
 	plan, err := compromise.NewPlan(ctx, r.c.Client, r.name, r.since, began)
 	if err != nil {
@@ -130,7 +133,8 @@ func (r *revocation) makePlan(ctx context.Context, began time.Time) error {
 	return nil
 }
 
-// disable carries out plans until one changes nothing, even after the gateways have had the time to notice the changes.
+// disable locks the thief out. The thief may create credentials meanwhile, so it makes and carries out plans again and
+// again. It ends when two passes in a row change nothing, with a wait for the gateways between them.
 func (r *revocation) disable(ctx context.Context) error {
 	began := time.Now()
 	hasWaited := false
@@ -140,10 +144,11 @@ func (r *revocation) disable(ctx context.Context) error {
 			return err
 		}
 		r.refused, err = r.plan.CarryOut(ctx, r.c.Client)
+		// PreconditionFailed means that IAM has changed since the plan was made. The next pass makes a new one.
 		if err != nil && !errors.Is(err, ozerr.PreconditionFailed) {
 			return fmt.Errorf("the thief may not be locked out, so repeat the command: %w", err)
 		}
-		changedNothing := len(r.refused) == r.plan.Changes()
+		changedNothing := len(r.refused) == r.plan.Changes() // the plan was empty, or om has refused all of it
 		if changedNothing && hasWaited {
 			return nil
 		}
@@ -154,7 +159,9 @@ func (r *revocation) disable(ctx context.Context) error {
 			hasWaited = ticks.Sleep(ctx, compromise.GatewayLag+time.Second)
 		}
 	}
-	if len(r.refused) > 0 { // each pass has ended the sessions of a role that it could not disable
+	// If om refuses to disable a role, every pass ends that role's sessions again, and so changes something. That is no
+	// sign of the thief. The caller reports the refusal.
+	if len(r.refused) > 0 {
 		return nil
 	}
 	return ozerr.New(ozerr.Unavailable, "the thief is still making changes: "+

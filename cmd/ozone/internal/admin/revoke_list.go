@@ -21,14 +21,16 @@ func (r *revocation) list(ctx context.Context) ([]compromise.Finding, error) {
 	if err != nil {
 		return found, err
 	}
-	// Findings to check do not prove that the name was ever used: the writes of any session can cause one.
+	// hasChanges is the proof that the name was used, and so is not misspelt: something must be reverted, or a plan has
+	// had steps (r.shown). Findings to check prove nothing, because the writes of any session can cause one.
 	hasChanges := len(onlyToRevert(found)) > 0 || len(r.shown) > 0
-	signIns, err := r.plan.SignIns(hasChanges, r.lockedOut)
+	signIns, err := r.plan.SignIns(hasChanges, r.lockedOut) // the ways in which the thief may still sign in
 	found = append(signIns, found...)
 	isUnfinished := len(onlyToRevert(found)) > 0 || len(r.plan.Steps) > 0
 	if err != nil || isUnfinished {
 		return found, err
 	}
+	// Nothing is left to do since --since, so whatever a search of the whole history finds must be older.
 	earlier, err := r.earlierChanges(ctx)
 	return append(found, earlier...), err
 }
@@ -54,6 +56,7 @@ func (r *revocation) search(ctx context.Context, plan *compromise.Plan, withLock
 
 // locksIn returns the changes of locks that the thief has made with any of the credentials.
 func (r *revocation) locksIn(ctx context.Context, b client.Bucket) ([]compromise.Finding, error) {
+	// The zero time selects the credentials that do not depend on a root password which has been changed since.
 	found, err := r.locksUntil(ctx, b, time.Time{})
 	ended, ok := r.plan.RootLockedOut()
 	if err != nil || !ok {
@@ -64,8 +67,9 @@ func (r *revocation) locksIn(ctx context.Context, b client.Bucket) ([]compromise
 	return append(found, ofRoot...), err
 }
 
-// locksUntil returns a finding for each credential that has changed locks in a bucket, and that the thief could use
-// until exactly the time end. The zero time selects the credentials without such an end; see Plan.UsedUntil.
+// locksUntil returns a finding for each credential with which the thief has changed locks in a bucket. If end is the
+// time at which a new root password locked the thief out, it covers the credentials that ended then, and their changes
+// before that time. If end is zero, it covers all other credentials.
 func (r *revocation) locksUntil(ctx context.Context, b client.Bucket,
 	end time.Time) (found []compromise.Finding, _ error) {
 	period := " --since " + r.since.Format(time.RFC3339Nano)
@@ -73,13 +77,16 @@ func (r *revocation) locksUntil(ctx context.Context, b client.Bucket,
 		period += " --until " + end.Format(time.RFC3339Nano)
 	}
 	o := client.ReleaseOptions{Since: r.since, Until: end, DeletedID: deletedID(b)}
-	locks, err := r.c.ReleaseLocks(ctx, client.S3Bucket(b.Name), o) // without a name, this only counts
+	// Without a user or an access key in o, ReleaseLocks releases nothing, and only counts for each credential.
+	locks, err := r.c.ReleaseLocks(ctx, client.S3Bucket(b.Name), o)
 	for _, n := range locks.Counts {
 		if !r.plan.HasUsed(n.User, n.AccessKey) || !r.plan.UsedUntil(n.User, n.AccessKey).Equal(end) {
 			continue
 		}
 		who := cli.ShellQuote(n.AccessKey)
-		if n.AccessKey == "" || !r.plan.HasUsed("", n.AccessKey) { // an honest key may have begun a stolen session
+		// The command names the user if the access key alone is no suspect: an honest key may have begun the session
+		// that was stolen.
+		if n.AccessKey == "" || !r.plan.HasUsed("", n.AccessKey) {
 			who = "--user " + cli.ShellQuote(n.User)
 		}
 		found = append(found, compromise.Finding{

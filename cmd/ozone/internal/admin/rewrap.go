@@ -33,9 +33,10 @@ command and run it again. At the end, it says what still needs each encryption k
 		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {
 			uses, err := c.CountKeyUses(ctx)
 			if err == nil && !dryRun {
-				ofSecrets := resealSecrets(ctx, s, c)
+				// All three steps run even if one fails, and the first error is returned.
+				secretsErr := resealSecrets(ctx, s, c)
 				uses, err = rewrapDataKeys(ctx, s, c, uses)
-				err = cmp.Or(ofSecrets, err, checkAllReplaced(ctx, c, uses, keep))
+				err = cmp.Or(secretsErr, err, checkAllReplaced(ctx, c, uses, keep))
 			}
 			for _, line := range uses.GetDescriptions() {
 				fmt.Fprintln(s.Out, line)
@@ -48,6 +49,8 @@ command and run it again. At the end, it says what still needs each encryption k
 	return cmd
 }
 
+// resealSecrets encrypts the users' secrets with the first key in secret.key. It prints how many are done, even after a
+// failure.
 func resealSecrets(ctx context.Context, s *cli.Session, c cli.Cluster) error {
 	result, err := c.ResealSecrets(ctx)
 	if n := int(result.GetCount()); n > 0 {
@@ -60,7 +63,8 @@ func resealSecrets(ctx context.Context, s *cli.Session, c cli.Cluster) error {
 	return err
 }
 
-// rewrapDataKeys returns what needs each key afterwards, or nil if that is unknown.
+// rewrapDataKeys encrypts all data keys with the newest encryption keys, with a progress bar. before counts what needs
+// each encryption key. The result has the same counts after the rewrap, or is nil if they are unknown.
 func rewrapDataKeys(ctx context.Context, s *cli.Session, c cli.Cluster, before *ompb.KeyUses) (*ompb.KeyUses, error) {
 	var total uint64
 	for _, key := range before.Keys {
@@ -82,14 +86,16 @@ func checkAllReplaced(ctx context.Context, c cli.Cluster, uses *ompb.KeyUses, ke
 		return err
 	}
 	var ids []string
-	keys := gateways[0].EncryptionKeys // a rewrap needs the same keys on all gateways
+	// keys has "id:checksum" for each line of sse.key. One gateway is enough: a rewrap needs the same keys on all.
+	keys := gateways[0].EncryptionKeys
 	for _, key := range uses.GetKeys() {
 		sameID := func(fingerprint string) bool { return strings.HasPrefix(fingerprint, key.KeyId+":") }
 		i := slices.Index(keys, key.Fingerprint())
-		// New keys are put in front: at the top of the file, or before the key with the same id that they replace.
+		// A new key is put at the top of the file, or before the key with the same id that it replaces. So a key is old
+		// if it is not the first one, and no key with its id follows it.
 		isOld := i > 0 && !slices.ContainsFunc(keys[i+1:], sameID)
 		mayBeRemoved := isOld && !slices.Contains(keep, key.KeyId)
-		if mayBeRemoved && key.Total() > 0 {
+		if mayBeRemoved && key.Total() > 0 { // Total counts what still needs the key
 			ids = append(ids, key.KeyId)
 		}
 	}

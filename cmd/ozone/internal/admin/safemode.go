@@ -46,7 +46,8 @@ func newSafemodeStatusCommand(s *cli.Session) *cobra.Command {
 	return cmd
 }
 
-// printSafemode prints the state and reports whether the cluster accepts writes.
+// printSafemode prints in Ozone's words whether the cluster accepts writes, and returns that answer. The cluster needs
+// at least minimum healthy datanodes, and must be neither in safe mode nor full.
 func printSafemode(ctx context.Context, s *cli.Session, minimum int, c cli.Cluster) (ready bool, err error) {
 	list, err := c.ListNodes(ctx)
 	if err != nil {

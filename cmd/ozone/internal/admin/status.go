@@ -42,7 +42,7 @@ a WARNING should be repaired soon.
 			default:
 				err = cli.PrintJSON(s.Out, j)
 			}
-			faults := causedBy("", status.Problems)
+			faults := causedBy("", status.Problems) // the root causes, without their consequences
 			hasFailed := check && len(faults) > 0
 			if hasFailed && err == nil {
 				err = ozerr.New(ozerr.Unavailable, "%s", english.Plural(len(faults), "problem", ""))
@@ -62,10 +62,12 @@ func printStatus(out io.Writer, status client.ClusterStatus) error {
 		b.WriteString("Healthy. ")
 	}
 	b.WriteString(s.Safety.Summary + "\n\n")
+	// Each root cause, which is a problem without a cause of its own, gets one paragraph with its consequences.
 	for _, cause := range causedBy("", status.Problems) {
 		b.WriteString(describeFault(cause, causedBy(cause.Kind, status.Problems)))
 	}
 	b.WriteString(describeWork(status.Work))
+	// CheckFigures fails while the metadata is unavailable. Of the figures, only the disks are known then.
 	if status.CheckFigures() == nil {
 		b.WriteString(describeFigures(s, status.Encoding))
 		if !status.HasBackup() {
@@ -137,13 +139,14 @@ func describeFigures(s statusJSON, encoding client.EncodingReport) string {
 	if len(s.Disks) > 0 {
 		fmt.Fprintf(&b, "Disks      %s\n", countDisks(s.Disks))
 	}
+	// The total is the used plus the free space, and not the capacity, which includes the data of other programs.
 	fmt.Fprintf(&b, "Space      room for %s of objects; %s of %s used\n", humanize.IBytes(s.RoomBytes),
-		humanize.IBytes(s.UsedBytes), humanize.IBytes(s.UsedBytes+s.FreeBytes)) // without the data of other programs
+		humanize.IBytes(s.UsedBytes), humanize.IBytes(s.UsedBytes+s.FreeBytes))
 	if !s.Full.IsZero() {
 		fmt.Fprintf(&b, "           full on %s at the present rate\n", s.Full.Format(time.DateOnly))
 	}
 	b.WriteString(describeUse(s.Use))
-	if len(s.Disks) == 0 {
+	if len(s.Disks) == 0 { // a store on several disks has the line "Disks" instead
 		fmt.Fprintf(&b, "Servers    %s, %s\n", english.Plural(s.OMs, "metadata server", ""),
 			english.Plural(s.Datanodes, "datanode", ""))
 	}
@@ -200,7 +203,7 @@ func describeChecks(s statusJSON) string {
 func countDisks(all []diskJSON) string {
 	count := map[string]int{}
 	for _, d := range all {
-		if d.ID != "" {
+		if d.ID != "" { // an entry without an id is only a folder, and no disk of the store
 			count[d.State]++
 		}
 	}

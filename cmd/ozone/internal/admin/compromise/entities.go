@@ -57,9 +57,11 @@ func parse(d client.IAMDocument) (e entity) {
 		}
 	}
 	kind, _, _ := strings.Cut(d.Name, "/") // such as user/alice
+	// IAM's unique ID outlasts a renaming, but not every document has one.
 	e.id = cmp.Or(e.ID, d.Name)
 	e.Kind = iam.Kind(kind)
 	e.AccessKeys = slices.Clone(d.Keys)
+	// A person from an identity provider is stored as a mark, whose Actor is the person's name in the history.
 	if isPerson := e.mark.Actor != ""; isPerson {
 		e.Kind = personKind
 		e.Name = e.mark.Actor
@@ -72,15 +74,18 @@ func (e entity) title() string { return string(e.Kind) + " " + e.Name }
 // item is a part of an entity that is written by itself.
 type item struct{ kind, name string }
 
-// items returns the value of everything about an entity that can decide a request. What is absent has the value "".
+// items splits an entity into the properties that can decide a request, each as text, so that two states of the entity
+// can be compared property by property. An absent property has the value "".
 func (e entity) items() map[item]string {
+	// Thumbprints are appended to an empty list so that none are encoded as [], and not as null. PermanentTrust has ids
+	// instead of names, because the thief may have given a trusted name to another user.
 	items := map[item]string{
 		{kind: nameItem}:       e.Name,
 		{kind: pathItem}:       e.Path,
 		{kind: thumbprintItem}: string(encode(append([]string{}, e.provider.Thumbprints...))),
 		{kind: boundaryItem}:   e.Boundary,
 		{kind: contentItem}:    e.policy.Document(),
-		{kind: trustItem}:      e.PermanentTrust(), // the thief may have given a trusted name to another user
+		{kind: trustItem}:      e.PermanentTrust(),
 	}
 	for kind, names := range map[string][]string{
 		attachedItem: e.Attached, groupItem: e.Groups, clientItem: e.provider.ClientIDs,
@@ -150,6 +155,7 @@ func (t *trace) addDeletion(by *ompb.Author, change *ompb.IAMChange) {
 func (t *trace) noteChange(by *ompb.Author, change *ompb.IAMChange, hostile bool) *history {
 	before := parse(client.IAMDocumentFrom(change.Before))
 	after := parse(client.IAMDocumentFrom(change.After))
+	// An id is "" where the document does not exist.
 	id := cmp.Or(after.id, before.id)
 	if before.id == "" { // after a renaming, the earlier state is in the document that the same request has deleted
 		before = t.deleted[deletion{id, by.Index()}]
@@ -159,12 +165,14 @@ func (t *trace) noteChange(by *ompb.Author, change *ompb.IAMChange, hostile bool
 		// The first name and path must not count as changes to revert.
 		before.Path = after.Path
 		before.Name = after.Name
-		hasExisted := after.Owner != "" || after.OfRoot // root and the users of "ozone s3" need no document
+		// Root and the users of "ozone s3", who have an Owner, exist even before they get a document.
+		hasExisted := after.Owner != "" || after.OfRoot
 		h.created = hostile && !hasExisted
-		if after.OfRoot {
+		if after.OfRoot { // root has had all rights before, so this policy is no change either
 			before.Attached = []string{iam.AdministratorAccess}
 		}
 	}
+	// h.original is the entity before the thief's first change, from which a deleted entity is created again.
 	lacksOriginal := h.original.id == "" && !h.created
 	if hostile && lacksOriginal {
 		h.original = before
@@ -175,12 +183,15 @@ func (t *trace) noteChange(by *ompb.Author, change *ompb.IAMChange, hostile bool
 	t.entities[id] = h
 	h.touched = h.touched || hostile
 	if isDeletion := after.id == ""; isDeletion {
-		h.deleted = hostile || h.created // the thief's provider may have replaced one with the same id
+		// The deletion of what the thief has created counts too, whoever makes it: the thief may have replaced a
+		// provider by one with the same id, and then the original is still missing.
+		h.deleted = hostile || h.created
 		return h
 	}
 	if change.ByRevocation { // the statement that disables a role is nobody's edit
 		after.Trust = before.Trust
 	}
+	// Each property has a ledger, which remembers the values that the thief has replaced.
 	from := before.items()
 	to := after.items()
 	for _, i := range differing(from, to) {

@@ -36,8 +36,8 @@ func finding(text string, commands ...string) Finding {
 	return Finding{ToRevert, text, commands}
 }
 
-// remark returns what a finding says if its command would also revert the work of others.
-func remark(changedSince bool) string {
+// changedSinceNote returns what a finding says if its command would also revert the work of others.
+func changedSinceNote(changedSince bool) string {
 	if changedSince {
 		return "; somebody else has changed it since"
 	}
@@ -52,15 +52,17 @@ func about(subject string, findings []Finding) []Finding {
 	return findings
 }
 
-// command returns a line for a shell. flags are names and values in turn. The thief may have chosen the values.
-// The AWS CLI replaces a URL with the content of that file or page, except in its JSON input.
+// command returns a line for a shell that runs the AWS CLI. flags are names and values in turn. The thief may have
+// chosen the values, so they are quoted. A value such as file:///etc/passwd goes into --cli-input-json, because in a
+// flag the AWS CLI would replace that URL with the content of the file or page.
 func command(program string, flags ...string) string {
 	urls := map[string]string{}
 	for flag := range slices.Chunk(flags, 2) {
 		name := flag[0]
 		value := flag[1]
 		scheme, _, hasSeparator := strings.Cut(value, "://")
-		isURL := hasSeparator && cli.ShellWord(scheme) == scheme // not a policy that merely contains a URL
+		// A real scheme needs no quoting. That rules out a policy in JSON that merely contains a URL.
+		isURL := hasSeparator && cli.ShellWord(scheme) == scheme
 		if isURL {
 			urls[parameterOf(name)] = value
 		} else {

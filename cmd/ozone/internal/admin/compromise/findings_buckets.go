@@ -27,10 +27,10 @@ type bucketSearch struct {
 	everyVersion bool
 	ignoresACLs  bool
 
-	found, acls, tags      []Finding
-	last                   []Finding // their commands must run after all others
-	granting, tagged, past int       // numbers of versions
-	hasWrites, mayBePublic bool
+	found, acls, tags        []Finding
+	last                     []Finding // their commands must run after all others
+	aclCount, tagCount, past int       // numbers of versions
+	hasWrites, mayBePublic   bool
 }
 
 // InBucket returns the thief's changes of a bucket that are still in effect. deletedID is 0 for a present bucket. Many
@@ -38,6 +38,8 @@ type bucketSearch struct {
 func (p *Plan) InBucket(ctx context.Context, c *client.Client, b client.Bucket, deletedID uint64,
 	everyVersion bool) ([]Finding, error) {
 	query := &ompb.ListOpenings{DeletedId: deletedID, Suspects: p.suspects, SinceNs: p.trace.since.UnixNano()}
+	// A version records the user who wrote it, but no access key. So om also needs the user of each suspect: the one
+	// that it names, or the owner of its key, or else the key itself, because a user's name is an access key too.
 	query.Writers = []string{identity.Anonymous}
 	for _, s := range p.suspects {
 		user := cmp.Or(s.User, p.trace.owners[s.AccessKey], s.AccessKey)
@@ -48,16 +50,17 @@ func (p *Plan) InBucket(ctx context.Context, c *client.Client, b client.Bucket, 
 	}
 	s := &bucketSearch{name: b.Name, path: cli.ShellWord("/" + b.Volume + "/" + cmp.Or(b.LinkSource, b.Name)),
 		everyVersion: everyVersion, ignoresACLs: b.ObjectOwnership == "BucketOwnerEnforced"}
-	_, s.mayBePublic = b.Documents["policy"] // whatever the policy says
+	_, s.mayBePublic = b.Documents["policy"] // the policy is not evaluated: any policy counts
 	err := c.VisitOpenings(ctx, client.S3Bucket(b.Name), query, s.addPage)
 	found := s.result()
-	if deletedID != 0 && len(found) > 0 {
+	if deletedID != 0 && len(found) > 0 { // no command can change a deleted bucket
 		return []Finding{toCheck("deleted bucket %s: an undelete brings back the key's settings, ACLs or tags, "+
 			"which may make objects public; see docs/guides/ransomware.md", b.Name)}, err
 	}
 	return about("bucket "+b.Name, found), err
 }
 
+// addPage adds the findings for one page of om's list of the thief's changes in the bucket.
 func (s *bucketSearch) addPage(page *ompb.Openings) {
 	if page.Created {
 		s.found = append(s.found, toCheck("created; it may have copies of other objects"))
@@ -87,10 +90,10 @@ func (s *bucketSearch) addSetting(open *ompb.OpenSetting) {
 	text := "changed " + open.Name
 	from := settingText(open.Before)
 	to := settingText(open.Present)
-	if from != to {
+	if from != to { // both are "" for a setting without a readable form
 		text += fmt.Sprintf(" from %s to %s", cmp.Or(from, "none"), cmp.Or(to, "none"))
 	}
-	f := finding(text+remark(open.ChangedSince), fmt.Sprintf("ozone admin restore-setting %s %s %d",
+	f := finding(text+changedSinceNote(open.ChangedSince), fmt.Sprintf("ozone admin restore-setting %s %s %d",
 		cli.ShellWord(s.name), cli.ShellWord(open.Name), open.ChangeIndex))
 	before := open.Before.GetProperty()
 
@@ -101,6 +104,7 @@ func (s *bucketSearch) addSetting(open *ompb.OpenSetting) {
 	// Once ACLs are turned off, no ACL can be restored.
 	turnsACLsOff := before.GetObjectOwnership() == "BucketOwnerEnforced"
 	switch {
+	// A bucket cannot become unversioned again, and "Suspended" is the nearest state, so nothing is left to revert.
 	case before.GetVersioning() == "" && open.Present.GetProperty().GetVersioning() == "Suspended":
 		s.found = append(s.found, toCheck("%s; it cannot be turned off entirely", f.Text))
 	case suspendsVersioning, isAccessBlock, turnsACLsOff:
@@ -110,7 +114,8 @@ func (s *bucketSearch) addSetting(open *ompb.OpenSetting) {
 	}
 }
 
-// settingText returns a setting for people, or "" if it is stored in a form that they cannot read.
+// settingText returns the value of a bucket's setting as readable text. That works for versioning, object ownership,
+// the policy, the ACL and the targets of replication. For other settings it returns "".
 func settingText(value *ompb.Setting) string {
 	property := value.GetProperty()
 	// A setting has only one of the following values. The others are empty, and add nothing to the text.
@@ -128,25 +133,27 @@ func settingText(value *ompb.Setting) string {
 }
 
 // addVersion adds the findings for an upload that the thief has begun, or a version with the thief's ACL or tags.
+// All such versions are counted, but appendFew keeps the findings of only the first few, unless all were asked for.
 func (s *bucketSearch) addVersion(v *ompb.OpenVersion) {
 	if v.UploadId != "" {
 		s.found = append(s.found, finding(v.Key+" has an unfinished upload with grants, tags or locks",
 			s.aws("abort-multipart-upload", "key", v.Key, "upload-id", v.UploadId)))
 	}
 	if v.Acl != nil {
-		s.granting++
+		s.aclCount++
+		// These are the name and the value of the flag that restores the ACL. om reports a private ACL as "".
 		earlier := []string{"access-control-policy", v.Acl.Earlier}
 		if v.Acl.Earlier == "" {
 			earlier = []string{"acl", "private"}
 		}
 		text := fmt.Sprintf("%s grants %s instead of %s", v.Key, grantsIn(v.Acl.Present), grantsIn(v.Acl.Earlier))
-		s.acls = s.appendFew(s.acls, finding(text+remark(v.Acl.ChangedSince),
+		s.acls = s.appendFew(s.acls, finding(text+changedSinceNote(v.Acl.ChangedSince),
 			s.aws("put-object-acl", append(earlier, "key", v.Key, "version-id", v.VersionId)...)))
 	}
 	if tags := v.TagSet; tags != nil {
-		s.tagged++
+		s.tagCount++
 		text := fmt.Sprintf("%s has the tags %s instead of %s", v.Key, tags.Present, tags.Earlier)
-		s.tags = s.appendFew(s.tags, finding(text+remark(tags.ChangedSince), s.aws("put-object-tagging",
+		s.tags = s.appendFew(s.tags, finding(text+changedSinceNote(tags.ChangedSince), s.aws("put-object-tagging",
 			"key", v.Key, "version-id", v.VersionId, "tagging", `{"TagSet":`+tags.Earlier+"}")))
 	}
 }
@@ -178,20 +185,20 @@ func grantsIn(text string) string {
 	return cmp.Or(strings.Join(words, ", "), "nothing")
 }
 
-// result returns the findings in the order in which their commands must run. If appendFew has left out some versions,
-// one summary replaces the findings about ACLs or tags.
+// result returns the findings in the order in which their commands must run. s.acls and s.tags may have findings for
+// only the first few of the counted versions. One summary then replaces them.
 func (s *bucketSearch) result() []Finding {
-	if s.ignoresACLs && s.granting > 0 {
+	if s.ignoresACLs && s.aclCount > 0 {
 		s.acls = []Finding{toCheck("changed ACLs of %s, which cannot be put back while ACLs are turned off",
-			english.Plural(s.granting, "version", ""))}
-	} else if s.granting > len(s.acls) {
+			english.Plural(s.aclCount, "version", ""))}
+	} else if s.aclCount > len(s.acls) {
 		text := fmt.Sprintf("%d versions have new grants (%s, and so on); --verbose prints a command for each, "+
-			"and these turn off all ACLs of the bucket", s.granting, s.acls[0].Text)
+			"and these turn off all ACLs of the bucket", s.aclCount, s.acls[0].Text)
 		s.acls = []Finding{finding(text, s.aws("put-bucket-acl", "acl", "private"), s.aws(
 			"put-bucket-ownership-controls", "ownership-controls", "Rules=[{ObjectOwnership=BucketOwnerEnforced}]"))}
 	}
-	if s.tagged > len(s.tags) {
-		text := fmt.Sprintf("changed tags of %d versions; --verbose prints a command for each", s.tagged)
+	if s.tagCount > len(s.tags) {
+		text := fmt.Sprintf("changed tags of %d versions; --verbose prints a command for each", s.tagCount)
 		s.tags = []Finding{{Class: ToRevert, Text: text}}
 	}
 	found := slices.Concat(s.found, s.acls, s.tags, s.last)

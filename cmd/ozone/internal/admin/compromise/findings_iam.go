@@ -13,8 +13,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 )
 
-// SignIns says what to do if the thief may still sign in under a name that the plan cannot disable. lockedOut is the
-// operator's word that the thief cannot.
+// SignIns says what to do if the thief may still sign in under a name that the plan cannot disable. hasChanges says
+// that changes were found under the stolen name; without any, a name that IAM does not know is an error. lockedOut is
+// the flag --locked-out, by which the operator confirms that the thief can no longer sign in.
 func (p *Plan) SignIns(hasChanges, lockedOut bool) (found []Finding, _ error) {
 	t := p.trace
 	add := func(subject, text string) { found = append(found, Finding{ToRevert, subject + ": " + text, nil}) }
@@ -23,38 +24,40 @@ func (p *Plan) SignIns(hasChanges, lockedOut bool) (found []Finding, _ error) {
 	}
 	for _, person := range t.namesakes {
 		if !lockedOut {
-			add(t.name, fmt.Sprintf("a person has this name too; revoke %q or rule that person out, "+
+			add(t.stolenName, fmt.Sprintf("a person has this name too; revoke %q or rule that person out, "+
 				"and add --locked-out", person.Actor))
 		}
 	}
-	user := parse(p.present[userPrefix+t.name])
+	user := parse(p.present[userPrefix+t.stolenName])
 	isOrdinaryUser := user.id != "" && !user.OfRoot
-	isAccessKey := t.owners[t.name] != ""
+	isAccessKey := t.owners[t.stolenName] != ""
 	isInIAM := user.id != "" || t.isRole
 	switch {
 	case t.isRoot: // the gateways were checked above
 	case t.person != nil, isAccessKey, isOrdinaryUser: // the plan disables these
 	case !isInIAM && !hasChanges: // the name may be misspelt
-		if lockedOut && isWebIdentity(t.name) {
-			return []Finding{toCheck("%s: nothing to revert under exactly this name", t.name)}, nil
+		if lockedOut && isWebIdentity(t.stolenName) {
+			return []Finding{toCheck("%s: nothing to revert under exactly this name", t.stolenName)}, nil
 		}
 		return nil, ozerr.New(ozerr.UserNotFound, `IAM has no user, role or permanent access key %q: `+
 			`use the name that "ozone undo" shows, such as role/NAME for the session of a role, `+
-			`or the value of MINIO_ROOT_USER for root`, t.name)
+			`or the value of MINIO_ROOT_USER for root`, t.stolenName)
 	case lockedOut: // the operator has done what the next two cases ask for
 	case t.isRole:
-		add(t.name, "the thief may also have a key that can assume this role, or may have assumed "+
+		add(t.stolenName, "the thief may also have a key that can assume this role, or may have assumed "+
 			"other roles; revoke those or rule that out, and add --locked-out")
 	default:
-		add(t.name, "this is no user, access key or root of a running gateway; lock it out, and add --locked-out")
+		add(t.stolenName, "this is no user, access key or root of a running gateway; lock it out, and add --locked-out")
 	}
 	return found, nil
 }
 
 // InIAM returns the thief's changes of IAM that are in effect once the plan is carried out.
+// They are in the order in which the operator must run their commands.
 func (p *Plan) InIAM() (found []Finding) {
 	t := p.trace
 	changed := map[iam.Kind][]Finding{}
+	// t.entities has the history of each changed entity. Without those that exist now, the deleted ones remain.
 	gone := maps.Clone(t.entities)
 	for _, e := range p.entities {
 		delete(gone, e.id)
@@ -64,11 +67,13 @@ func (p *Plan) InIAM() (found []Finding) {
 	}
 	deleted := map[iam.Kind][]Finding{}
 	for _, id := range slices.Sorted(maps.Keys(gone)) {
+		// An entity without an original was created by the thief, and need not come back.
 		if h := gone[id]; h.deleted && h.original.id != "" {
 			deleted[h.original.Kind] = append(deleted[h.original.Kind], p.createAgain(h.original, h.changedSince))
 		}
 	}
-	for _, kind := range []iam.Kind{providerKind, iam.Group, iam.User, iam.Role, personKind} { // users refer to groups
+	// Groups are restored before the users who belong to them.
+	for _, kind := range []iam.Kind{providerKind, iam.Group, iam.User, iam.Role, personKind} {
 		found = slices.Concat(found, deleted[kind], changed[kind])
 	}
 	if t.exported {
@@ -76,21 +81,26 @@ func (p *Plan) InIAM() (found []Finding) {
 	}
 	for _, by := range t.issuers {
 		found = append(found, toCheck("%s got a secret from %s at %s; if that was the thief, lock that one out too",
-			t.name, cmp.Or(by.User, by.AccessKey, "the admin key"), time.Unix(0, by.DateNs).Format(time.DateTime)))
+			t.stolenName, cmp.Or(by.User, by.AccessKey, "the admin key"),
+			time.Unix(0, by.DateNs).Format(time.DateTime)))
 	}
-	return slices.Concat(deleted[policyKind], found, changed[policyKind]) // only a detached policy can be deleted
+	// Deleted policies come back first, so that the other commands can attach them. Changed policies come last, because
+	// a policy of the thief can be deleted only after it has been detached.
+	return slices.Concat(deleted[policyKind], found, changed[policyKind])
 }
 
 // findings returns the thief's changes of one existing entity that are still in effect.
 func (p *Plan) findings(e entity, h *history) (found []Finding) {
 	canBeDisabled := e.Kind != providerKind && e.Kind != policyKind
 	if h.created && !canBeDisabled {
-		// Detaching a policy is not enough: it still gives rights if a token of single sign-on names it.
+		// So the commands delete it. Detaching a policy would not be enough: it still gives rights if a token of single
+		// sign-on names it.
 		return []Finding{finding("created", append(e.deleteOldVersions(), e.aws("delete-KIND"))...)}
 	}
 	present := e.items()
 	var renamed []Finding // comes last, because the other commands use the present name
 	for _, i := range sorted(h.ledgers) {
+		// The ledger of a property has the values that the thief has replaced. "" means that it was absent.
 		earlier, differs := h.ledgers[i].Earlier(present[i])
 		verb := "changed"
 		switch {
@@ -101,7 +111,7 @@ func (p *Plan) findings(e entity, h *history) (found []Finding) {
 		case present[i] == "":
 			verb = "removed"
 		}
-		text := strings.TrimSpace(verb+" "+i.kind+" "+i.name) + remark(h.ledgers[i].ChangedSince)
+		text := strings.TrimSpace(verb+" "+i.kind+" "+i.name) + changedSinceNote(h.ledgers[i].ChangedSince)
 		switch commands := e.restore(i, earlier, present[i]); {
 		case i.kind != nameItem:
 			found = append(found, finding(text, commands...))
@@ -118,12 +128,14 @@ func (p *Plan) hasEntity(kind iam.Kind, name string) bool {
 	return slices.ContainsFunc(p.entities, func(e entity) bool { return e.Kind == kind && e.Name == name })
 }
 
-// createAgain returns the finding for a deleted entity. A user comes back without credentials.
+// createAgain returns the finding for the entity e, which the thief has deleted, with the commands that create it again
+// if that is possible. A user comes back without credentials. changedSince says that somebody else has changed the
+// entity after the thief.
 func (p *Plan) createAgain(e entity, changedSince bool) Finding {
-	text := e.title() + ": deleted" + remark(changedSince)
+	text := e.title() + ": deleted" + changedSinceNote(changedSince)
 	if p.hasEntity(e.Kind, e.Name) {
 		return finding(text + "; another one has the name now, but not its rights from policies and ACLs")
-	} else if e.Owner != "" || e.OfRoot { // IAM does not create these users
+	} else if e.Owner != "" || e.OfRoot { // "aws iam" can create neither a user of "ozone s3" nor root's user
 		return finding(text)
 	}
 	creations := map[iam.Kind]string{
@@ -175,9 +187,9 @@ func (e entity) restore(i item, earlier, present string) []string {
 		return []string{e.aws(words[0], words[1:]...)}
 	case i.kind == contentItem && earlier != "":
 		return e.restoreContent(earlier)
-	case i.kind == keyItem && present != "":
+	case i.kind == keyItem && present != "": // the key is active; "store" stands for the operator's alias in mc
 		return []string{"ozone mc admin user svcacct disable -- store " + cli.ShellWord(i.name)}
-	case i.kind == enabledItem && earlier == "":
+	case i.kind == enabledItem && earlier == "": // the thief has enabled the entity
 		kind := strings.Replace(string(e.Kind), personKind, "user", 1)
 		return []string{"ozone mc admin " + kind + " disable -- store " + cli.ShellWord(e.Name)}
 	}
@@ -192,7 +204,8 @@ func (e entity) restoreContent(document string) []string {
 		}
 	}
 	create := e.aws("create-policy-version --set-as-default", "policy-document", document)
-	// A policy can have only five versions, so an old one is deleted first.
+	// A policy can have only five versions. To be sure that the new one fits, one old version is deleted first, if
+	// there is any. deleteOldVersions only returns the commands.
 	if deletions := e.deleteOldVersions(); len(deletions) > 0 {
 		return []string{deletions[0], create}
 	}

@@ -40,7 +40,7 @@ type Plan struct {
 // NewPlan reads what was done since a time under a name, which is that of a user, an access key, a role or a web
 // identity. began is the start of the revocation: if the name is a role's, the plan ends all earlier sessions.
 func NewPlan(ctx context.Context, c *client.Client, name string, since, began time.Time) (*Plan, error) {
-	state, err := c.IAM(ctx, 0)
+	state, err := c.IAM(ctx, 0) // the changes since version 0 are all documents
 	if err != nil {
 		return nil, err
 	}
@@ -49,6 +49,8 @@ func NewPlan(ctx context.Context, c *client.Client, name string, since, began ti
 	for _, d := range state.Documents {
 		p.present[d.Name] = d
 	}
+	// First the trace finds out which credentials the thief has gained. A mark is a document with the time of an event,
+	// here of the changes of the root password.
 	if err := t.addRoot(ctx, c, parse(p.present[iam.RootMark]).mark); err != nil {
 		return nil, err
 	}
@@ -58,6 +60,7 @@ func NewPlan(ctx context.Context, c *client.Client, name string, since, began ti
 	if err := p.addUsers(ctx, c); err != nil {
 		return nil, err
 	}
+	// Then the plan gets the steps that disable those credentials.
 	for _, name := range slices.Sorted(maps.Keys(p.present)) {
 		p.addDocument(p.present[name])
 	}
@@ -87,17 +90,18 @@ func (p *Plan) UsedUntil(user, accessKey string) time.Time {
 
 // suspectsFor returns the suspects that match a user and an access key, regardless of the time.
 func (p *Plan) suspectsFor(user, accessKey string) ompb.Suspects {
-	if user == identity.Anonymous {
+	if user == identity.Anonymous { // the history records anonymous callers without a name
 		user = ""
 	}
 	return slices.DeleteFunc(slices.Clone(p.suspects), func(s *ompb.Suspect) bool {
-		// With a date from the suspect's own period, only the names decide.
+		// Include tests the names and the date. The start of the suspect's own period always passes as the date.
 		author := &ompb.Author{User: user, AccessKey: accessKey, DateNs: s.FromNs}
 		return !ompb.Suspects{s}.Include(author)
 	})
 }
 
-// addUsers finds the exposed secrets, and adds the users without a document to p.present.
+// addUsers lists in p.exposed the users whose secret the thief knows. A user of "ozone s3" may have no IAM document, so
+// it also adds one to p.present, in which the plan can disable that user.
 func (p *Plan) addUsers(ctx context.Context, c *client.Client) (err error) {
 	const pageSize = 1000
 	after := ""
@@ -124,23 +128,25 @@ func (p *Plan) step(format string, args ...any) {
 	p.Steps = append(p.Steps, fmt.Sprintf(format, args...))
 }
 
-// addDocument disables an entity and its access keys, as far as the thief can use them. The keys of a stolen user
-// become inactive too, because a new password enables that user again.
+// addDocument adds the steps that disable the entity in a document and its access keys, as far as the thief can use
+// them. What is disabled already goes to p.Disabled. The keys of a stolen user are deactivated besides the user,
+// because a new password enables that user again.
 func (p *Plan) addDocument(d client.IAMDocument) {
 	e := parse(d)
 	t := p.trace
 	stepsBefore := len(p.Steps)
 	h := cmp.Or(t.entities[e.id], &history{})
-	isNamedUser := d.Name == userPrefix+t.name || e.id == t.stolenUser // the thief may have renamed the user
+	isNamedUser := d.Name == userPrefix+t.stolenName || e.id == t.stolenUser // the thief may have renamed the user
 	isStolen := isNamedUser && !e.OfRoot
 	for i, k := range e.AccessKeys {
-		isOpen := !k.Inactive || slices.Contains(e.EndedKeys, k.ID)
-		isKnown := k.ID == t.name || t.known[k.ID] != nil
+		// EndedKeys are inactive only because root has got another password. They count as not yet revoked.
+		isUnrevoked := !k.Inactive || slices.Contains(e.EndedKeys, k.ID)
+		isKnown := k.ID == t.stolenName || t.known[k.ID] != nil
 		isExposed := isStolen || isKnown
-		if isOpen && isExposed {
+		if isUnrevoked && isExposed {
 			p.step("%s: deactivate the access key %s", e.title(), k.ID)
 			e.AccessKeys[i].Inactive = true
-			// The status must not suggest enabling a revoked key.
+			// The status of the store suggests enabling the EndedKeys again, which it must not do for a revoked key.
 			e.EndedKeys = slices.DeleteFunc(e.EndedKeys, func(id string) bool { return id == k.ID })
 		} else if isExposed {
 			p.Disabled = append(p.Disabled, "access key "+k.ID)
@@ -159,11 +165,14 @@ func (p *Plan) addDocument(d client.IAMDocument) {
 }
 
 // whyDisable returns the reason for disabling an entity, or "" if the entity stays as it is.
+// h is what the thief has done to the entity, and isStolen says that it is the user whom the operator has named.
 func (p *Plan) whyDisable(e entity, h *history, isStolen bool) string {
+	// The ledger has the trust policies that the thief has replaced. Earlier looks for one that differs from today's.
 	_, hasOtherTrust := h.ledgers[item{kind: trustItem}].Earlier(e.PermanentTrust())
 	switch {
 	case p.trace.person != nil && p.trace.person.WebIdentity == e.mark.WebIdentity:
 		return "you have named this person"
+	// Otherwise only users and roles are disabled, but never the user that holds root's additional access keys.
 	case e.OfRoot, e.Kind != iam.User && e.Kind != iam.Role:
 		return ""
 	case isStolen:
@@ -205,20 +214,23 @@ func (e entity) content() []byte {
 // enough: a session outlasts the trust that began it, and can begin sessions of other roles. began is the start of the
 // revocation, and ended is the stored mark with the time before which sessions are invalid.
 func (p *Plan) endRoleSessions(began time.Time, ended iam.Mark) {
-	changed := p.trace.trustChanged
+	// riskUntil is the last time at which the thief could gain a session: the last change of a role or a provider or,
+	// if a role itself was stolen, the start of the revocation. It is zero if there was no such time.
+	riskUntil := p.trace.trustChanged
 	reason := "has changed a role or an identity provider"
-	if p.trace.isRole && changed.Before(began) {
-		changed = began
+	if p.trace.isRole && riskUntil.Before(began) {
+		riskUntil = began
 		reason = "may have used one to begin others"
 	}
 	disablesRole := slices.ContainsFunc(p.documents, func(d client.IAMDocument) bool { return grantsSessions(d.Name) })
-	// The mark is dated ahead by GatewayLag, because gateways begin sessions until they have read a change.
+	// Gateways begin sessions until they have read a change, so the mark is dated ahead by GatewayLag, as below.
+	// Without that lag, it says when a revocation last ended the sessions.
 	lastEnded := ended.Time.Add(-GatewayLag)
-	mayHaveSession := !changed.IsZero() && changed.After(lastEnded)
+	mayHaveSession := !riskUntil.IsZero() && riskUntil.After(lastEnded)
 	if !disablesRole && !mayHaveSession {
 		return
 	}
-	ended.Time = slices.MaxFunc([]time.Time{changed, time.Now()}, time.Time.Compare).Add(GatewayLag)
+	ended.Time = slices.MaxFunc([]time.Time{riskUntil, time.Now()}, time.Time.Compare).Add(GatewayLag)
 	p.step("all roles: end the sessions, because the key %s", reason)
 	p.documents = append(p.documents, client.IAMDocument{Name: iam.RoleSessionsMark, Content: encode(ended)})
 }
@@ -242,7 +254,7 @@ func (p *Plan) CarryOut(ctx context.Context, c *client.Client) (refused []string
 			p.version = version
 		case errors.Is(err, ozerr.PreconditionFailed):
 			return refused, err
-		case !errors.Is(err, ozerr.InvalidArgument):
+		case !errors.Is(err, ozerr.InvalidArgument): // only InvalidArgument means that om has refused a document
 			failed = cmp.Or(failed, err)
 		case len(batch) > 1: // om does not say which document it has refused
 			oneByOne := slices.Collect(slices.Chunk(batch, 1))

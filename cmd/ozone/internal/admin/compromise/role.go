@@ -16,14 +16,16 @@ type webAccess struct {
 	fromRoles    bool // sessions of roles could assume the stolen role
 }
 
-// addRole suspects the sessions of a role if the stolen name is that of the role's document. It also notes whom the
-// role admits.
+// addRole does nothing unless the stolen name is a role's, and d is the document of a role. If d is the stolen role,
+// its sessions become suspects. For any role, t.web notes whom it admits, so that addWebIdentities can tell whether web
+// identities could reach the stolen role, directly or through another one.
 func (t *trace) addRole(d client.IAMDocument) {
-	if !strings.HasPrefix(t.name, ompb.RolePrefix) || !strings.HasPrefix(d.Name, ompb.RolePrefix) {
+	if !strings.HasPrefix(t.stolenName, ompb.RolePrefix) || !strings.HasPrefix(d.Name, ompb.RolePrefix) {
 		return
 	}
-	isStolen := d.Name == ompb.RolePrefix+path.Base(t.name)
-	if isStolen && !t.isRole {
+	// The stolen name may include the role's path, as in role/team/app, but the name of a document has none.
+	isStolen := d.Name == ompb.RolePrefix+path.Base(t.stolenName)
+	if isStolen && !t.isRole { // only once, although the history can have many versions of the document
 		t.isRole = true
 		t.suspects = append(t.suspects, &ompb.Suspect{User: d.Name, FromNs: t.since.UnixNano()})
 	}

@@ -22,7 +22,7 @@ const (
 
 // trace follows a thief through the history of IAM.
 type trace struct {
-	name       string
+	stolenName string
 	since      time.Time
 	stolenUser string // the entity.id of the user with that name, which the thief may have changed
 	suspects   ompb.Suspects
@@ -46,13 +46,15 @@ type trace struct {
 	rootEndedNs int64    // since when no gateway accepts the stolen root password; 0: one may still do so
 }
 
+// newTrace begins a trace whose only suspect is the stolen name, from the time since on. The history records a web
+// identity as the user of a change. Any other name is first taken for an access key.
 func newTrace(name string, since time.Time) *trace {
 	stolen := &ompb.Suspect{AccessKey: name, FromNs: since.UnixNano()}
 	if isWebIdentity(name) {
 		stolen = &ompb.Suspect{User: name, FromNs: since.UnixNano()}
 	}
 	return &trace{
-		name: name, since: since, suspects: ompb.Suspects{stolen}, owners: map[string]string{},
+		stolenName: name, since: since, suspects: ompb.Suspects{stolen}, owners: map[string]string{},
 		known: map[string]*ompb.Suspect{}, entities: map[string]*history{}, deleted: map[deletion]entity{},
 	}
 }
@@ -81,25 +83,28 @@ func (t *trace) follow(ctx context.Context, c *client.Client, present []client.I
 	return c.VisitIAMHistory(ctx, t.since, t.visit)
 }
 
-// addRoot suspects root under all its names if the stolen name is root's, because the operator may have changed that
-// name together with the password.
+// addRoot handles a stolen root password: if the stolen name is root's login name, all changes by root become suspect,
+// whatever login name they used, because the operator may have changed the name together with the password. It also
+// finds out when the thief lost the password. mark is IAM's record of the root passwords.
 func (t *trace) addRoot(ctx context.Context, c *client.Client, mark iam.Mark) error {
 	gateways, err := c.RunningGateways(ctx)
-	t.isRoot = slices.ContainsFunc(gateways, func(g *ompb.AnnounceGateway) bool { return g.RootName == t.name })
+	t.isRoot = slices.ContainsFunc(gateways, func(g *ompb.AnnounceGateway) bool { return g.RootName == t.stolenName })
 	if !t.isRoot {
 		return err
 	}
 	for _, g := range gateways {
+		// A password that was set before the compromise is the stolen one.
 		if g.RootName != "" && g.RootPasswordNs < t.since.UnixNano() {
 			t.oldGateways = append(t.oldGateways, g.Title())
 		}
 	}
 	// The thief is locked out only when no gateway has the stolen password any more.
+	// mark.OthersEnded is that time, once the mark has recorded the present password of each gateway.
 	allHaveNewPassword := len(t.oldGateways) == 0 && hasPasswordsOf(mark, gateways)
 	if allHaveNewPassword && !mark.OthersEnded.IsZero() {
 		t.rootEndedNs = mark.OthersEnded.UnixNano()
 	}
-	stolenName := t.suspects[0] // see newTrace
+	stolenName := t.suspects[0] // the first suspect is always the stolen name itself
 	stolenName.UntilNs = t.rootEndedNs
 	t.suspects = append(t.suspects, &ompb.Suspect{User: ompb.Root, FromNs: t.since.UnixNano(), UntilNs: t.rootEndedNs})
 	return nil
@@ -107,12 +112,13 @@ func (t *trace) addRoot(ctx context.Context, c *client.Client, mark iam.Mark) er
 
 // addPerson suspects a person from an identity provider, if the stolen name is a person's.
 func (t *trace) addPerson(ctx context.Context, c *client.Client, present []client.IAMDocument) error {
-	recorded, err := cli.RecordedName(ctx, c, t.name)
+	recorded, err := cli.RecordedName(ctx, c, t.stolenName)
 	if err != nil || !isWebIdentity(recorded) {
 		// A user or a key takes precedence over people with the same name. SignIns warns of those people.
-		t.namesakes = iam.StateOf(present).PeopleNamed(t.name)
+		t.namesakes = iam.StateOf(present).PeopleNamed(t.stolenName)
 		return err
 	}
+	// The name contains a space, as only the names from identity providers do.
 	if t.person, err = iam.StateOf(present).FindPerson(recorded); t.person == nil {
 		return err
 	}
@@ -145,14 +151,16 @@ func (t *trace) addKeys(d client.IAMDocument) {
 	if !ok || len(d.Content) == 0 {
 		return
 	}
-	if !parse(d).OfRoot { // the root password is not stored
+	// The keys in t.owners are those that an export of IAM reveals. Root's name is not among them, because IAM does not
+	// store the root password.
+	if !parse(d).OfRoot {
 		t.owners[user] = user
 	}
-	if user == t.name {
-		t.stolenUser = parse(d).id
+	if user == t.stolenName {
+		t.stolenUser = parse(d).id // the id finds the user even after a renaming
 	}
 	for _, k := range d.Keys {
-		if user == t.name {
+		if user == t.stolenName {
 			t.learn(k.ID, t.since.UnixNano())
 		}
 		t.owners[k.ID] = user
@@ -160,13 +168,16 @@ func (t *trace) addKeys(d client.IAMDocument) {
 }
 
 // noteNewSecret records who knows the secret of an access key after that secret was set.
+// by has set it, and hostile says that this author is the thief.
 func (t *trace) noteNewSecret(key string, by *ompb.Author, hostile bool) {
-	isOfStolenName := key == t.name || t.owners[key] == t.name
+	isOfStolenName := key == t.stolenName || t.owners[key] == t.stolenName
+	// rootEndedNs is when a stolen root password stopped working. It is 0 in all other cases.
 	beforeLockout := t.rootEndedNs == 0 || by.DateNs < t.rootEndedNs
 	switch {
 	case hostile:
 		t.learn(key, by.DateNs)
-	case isOfStolenName && beforeLockout: // the author may be the thief under another name
+	// Whoever has given the stolen name a secret may be the thief under another name, so the findings list that author.
+	case isOfStolenName && beforeLockout:
 		t.issuers = append(t.issuers, by)
 	case t.known[key] != nil: // somebody else has replaced a secret that the thief knew
 		t.known[key].UntilNs = by.DateNs
@@ -190,12 +201,14 @@ func (t *trace) visit(by *ompb.Author, change *ompb.IAMChange) {
 		}
 	case name != "":
 		h := t.noteChange(by, change, hostile)
-		isRepair := h.touched && !hostile
+		isRepair := h.touched && !hostile // somebody else changes what the thief has changed
 		if isRepair && strings.HasPrefix(name, providerPrefix) {
 			// Unlike a role, a provider cannot be disabled, so the thief could begin sessions until this repair.
 			t.trustChanged = time.Unix(0, by.DateNs)
 		}
 	}
+	// With a changed role or identity provider, the thief can begin sessions. The plan ends all sessions unless that
+	// was done after t.trustChanged.
 	if hostile && grantsSessions(name) {
 		if t.trustChanged.IsZero() { // from the first such change on, any web identity may be the thief's
 			t.suspects = append(t.suspects, &ompb.Suspect{User: ompb.AnyWebIdentity, FromNs: by.DateNs})
@@ -218,11 +231,12 @@ func (t *trace) learn(accessKey string, fromNs int64) {
 	}
 }
 
-// suspectsInBuckets returns whose changes in buckets count as the thief's. That includes anonymous callers, because a
-// thief who has opened a bucket needs no key there.
+// suspectsInBuckets returns the callers whose changes in buckets count as the thief's. That includes anonymous callers,
+// because a thief who has made a bucket public needs no key there. It also extends the periods in t.suspects.
 func (t *trace) suspectsInBuckets() ompb.Suspects {
 	for _, s := range t.suspects {
-		// Gateways cache secrets, so a replaced one works a little longer. They do not cache the root password.
+		// UntilNs is when the secret was replaced, or 0. Gateways cache secrets, so the old one works for secretLag
+		// longer. They do not cache the root password, which ended at rootEndedNs.
 		if s.UntilNs != 0 && s.UntilNs != t.rootEndedNs {
 			s.UntilNs += int64(secretLag)
 		}
