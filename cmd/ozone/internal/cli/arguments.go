@@ -31,6 +31,8 @@ func (s *Session) DefineArguments(cmd *cobra.Command) {
 
 // asInUsage implements cobra.PositionalArgs. It checks the arguments against a usage such as "get <key-uri> [file]".
 func asInUsage(cmd *cobra.Command, args []string) error {
+	// Each match is one placeholder of the usage, and consumes one of args. Its groups are the flag before it, its
+	// opening bracket, its name, and "...".
 	for _, a := range argument.FindAllStringSubmatch(cmd.Use, -1) {
 		flag := a[1]
 		isRequired := a[2] == "<"

@@ -8,8 +8,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 )
 
-// OutgoingConfig is Config for a command that connects to other stores. By default, the command trusts the same
-// certificate authorities as the store that runs on this machine, or else as a server that this user would start.
+// OutgoingConfig returns the configuration for a command that connects to other stores. By default, the command trusts
+// the same certificate authorities as the store that runs on this machine. Without such a store, it trusts those in
+// ~/.minio/certs/CAs, as a server of this user would.
 func (s *Session) OutgoingConfig() (*conf.Config, error) {
 	c, err := s.Config()
 	if err != nil {

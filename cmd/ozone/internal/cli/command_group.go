@@ -29,12 +29,12 @@ func NoSuchCommand(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	message := fmt.Sprintf("unknown command %q for %q", args[0], cmd.CommandPath())
-	cmd.SuggestionsMinimumDistance = 2
+	cmd.SuggestionsMinimumDistance = 2 // suggests names with up to two wrong letters
 	var near []string
 	for _, name := range cmd.SuggestionsFor(args[0]) {
 		near = append(near, strconv.Quote(cmd.CommandPath()+" "+name))
 	}
-	if len(near) == 0 {
+	if len(near) == 0 { // no typo, but another group may have a command with this name
 		near = elsewhere(cmd.Root(), args[0])
 	}
 	if len(near) > 0 {

@@ -57,6 +57,7 @@ func (s *Session) CompleteURI(deepest Level) cobra.CompletionFunc {
 }
 
 // candidates returns the completions of typed, whose parsed form is a.
+// deepest is the kind of name that the command expects. Names above that level get a slash, so that the user can go on.
 func candidates(ctx context.Context, c Cluster, a URI, typed string, deepest Level) ([]string, error) {
 	at := typedLevel(a, typed)
 	if at > deepest {
@@ -107,7 +108,8 @@ func candidates(ctx context.Context, c Cluster, a URI, typed string, deepest Lev
 	return names, nil
 }
 
-// typedLevel returns the level of the last part of typed, which may be empty.
+// typedLevel returns which kind of name the user is typing: "vol" is at VolumeLevel, "vol/" and "vol/b" are at
+// BucketLevel, and "vol/b/" is at KeyLevel. a is the parsed form of typed.
 func typedLevel(a URI, typed string) Level {
 	endsWithSlash := strings.HasSuffix(typed, "/")
 	bucketIsComplete := a.Bucket != "" && endsWithSlash

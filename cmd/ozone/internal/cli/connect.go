@@ -101,8 +101,8 @@ func (s *Session) OMs(host string) (addresses []string, key []byte, err error) {
 	return addresses, key, err
 }
 
-// omAddresses returns the addresses of om: --om, or else host unless that is the name of
-// the configured service, or else the configured addresses.
+// omAddresses returns the addresses of om: that of --om, or else host, which comes from a URI, or else the configured
+// ones. A URI may also have the name of the configured service, which stands for the whole group of oms.
 func (s *Session) omAddresses(c *conf.Config, host string) ([]string, error) {
 	service, err := c.Service()
 	if err != nil {
@@ -114,6 +114,7 @@ func (s *Session) omAddresses(c *conf.Config, host string) ([]string, error) {
 		oms, err := c.OMAddresses()
 		return oms, ozerr.Wrap(ozerr.InvalidArgument, err, "configuration")
 	}
+	// There is a single address. The configured one also supplies the port if --om or the URI has none.
 	configured := c.Dial(OMAddressKey)
 	_, port, err := net.SplitHostPort(configured)
 	if err != nil {

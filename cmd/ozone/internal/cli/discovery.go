@@ -15,9 +15,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 )
 
-// StoreConfig returns the configuration for calls to a store. If neither --om, nor host, which comes from a URI,
-// nor a setting names the address, it is that of the store that runs on this machine. The admin key of such a
-// store needs no setting either. If several run, a line says which one is used.
+// StoreConfig returns the configuration for calls to a store. host is the om in the command's URI, or "". A store on
+// this machine announces its address and its admin key, and StoreConfig adds both if the command calls that store, or
+// names no address at all. If several stores run, a line says which one is used.
 func (s *Session) StoreConfig(host string) (*conf.Config, error) {
 	c, err := s.Config()
 	if err != nil {
@@ -28,19 +28,22 @@ func (s *Session) StoreConfig(host string) (*conf.Config, error) {
 	if err != nil {
 		return c, nil // OMs reports the error
 	}
-	if len(stores) == 0 || service != "" {
+	if len(stores) == 0 || service != "" { // a configured service names its oms itself
 		return c, nil
 	}
 	addresses, err := s.omAddresses(c, host)
 	if err != nil {
 		return nil, err
 	}
+	// chosen is the running store at the address that the command would call, or -1.
 	chosen := slices.IndexFunc(stores, func(r discovery.Store) bool { return SameOM(r.OM, addresses[0]) })
 	if chosen < 0 && SameOM("localhost:9862", addresses[0]) {
 		// A server that has grown into a cluster may still have the default address in its settings.
 		chosen = slices.IndexFunc(stores, func(r discovery.Store) bool { return r.Cluster != nil })
 	}
 	isOnCommandLine := s.om != "" || host != ""
+	// If nobody has named an address, addresses[0] is only the default. A single running store is then used wherever it
+	// listens. Of several stores, only the one at the default address is.
 	if !isOnCommandLine && !c.IsSet(OMAddressKey) {
 		switch {
 		case len(stores) == 1:
@@ -68,6 +71,8 @@ func (s *Session) hasListener(address string) bool { return s.Listens != nil && 
 // withRunningStore adds the addresses and the admin key that a store has announced to c, and returns c.
 func (s *Session) withRunningStore(c *conf.Config, store discovery.Store) (*conf.Config, error) {
 	settings := map[string]string{OMAddressKey: store.OM}
+	// A store on several machines also announces the settings that name all its oms. Commands use those, unless they
+	// are meant for the server on this machine.
 	if !s.ThisMachine {
 		maps.Copy(settings, store.Cluster)
 	}
@@ -90,11 +95,12 @@ func (s *Session) withRunningStore(c *conf.Config, store discovery.Store) (*conf
 // machine, or else "". host is as in StoreConfig.
 func (s *Session) RunningS3(host string) string { return ForPeople(s.runningStore(host).S3) }
 
-// runningStore returns the announcement of the store that a command calls, or the zero value.
+// runningStore returns what the store that a command calls has announced about itself, or the zero value if that store
+// does not run on this machine. host is the om in the command's URI, or "".
 func (s *Session) runningStore(host string) discovery.Store {
 	quiet := *s
-	quiet.Err = io.Discard // the command has already said which store it uses
-	quiet.ThisMachine = true
+	quiet.Err = io.Discard   // the command has already said which store it uses
+	quiet.ThisMachine = true // store.OM below is the address of this machine, not those of the cluster's oms
 	addresses, _, err := quiet.OMs(host)
 	if err != nil {
 		return discovery.Store{} // the command has already reported that
@@ -123,7 +129,8 @@ func choices(stores []discovery.Store) string {
 	return strings.Join(out, ", ")
 }
 
-// SameOM reports whether the address of an om that runs here is the one that a command calls.
+// SameOM reports whether two addresses name the same om. here is that of a store on this machine, and called is the one
+// that a command uses. Local hosts count as equal.
 func SameOM(here, called string) bool {
 	host, port, err := net.SplitHostPort(here)
 	calledHost, calledPort, calledErr := net.SplitHostPort(called)
@@ -163,6 +170,7 @@ func ForPeople(address string) string {
 func Listeners(addresses ...string) string {
 	var described []string
 	for _, address := range slices.Compact(addresses) {
+		// ForPeople changes only an address such as 0.0.0.0:9000, which becomes localhost:9000.
 		if local := ForPeople(address); local != address {
 			described = append(described, local+" (listens on all interfaces)")
 		} else if address != "" {

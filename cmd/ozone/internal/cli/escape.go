@@ -73,7 +73,8 @@ func ShellQuote(text string) string {
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
-// escapeBytes is like OneLine, but escapes bytes. A shell reads \uNNNN only if its locale has that character.
+// escapeBytes escapes control characters as OneLine does, but writes their UTF-8 bytes as \xNN where OneLine writes
+// \uNNNN. A shell reads \uNNNN only if its locale has that character.
 func escapeBytes(text string) string {
 	var b strings.Builder
 	for len(text) > 0 {

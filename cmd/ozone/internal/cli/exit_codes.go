@@ -44,7 +44,7 @@ func Report(w io.Writer, cmd *cobra.Command, err error, verbose bool) int {
 	switch {
 	case err == nil:
 		return daemon.ExitOK
-	case errors.As(err, &code):
+	case errors.As(err, &code): // the command has printed its own messages
 		return int(code)
 	case errors.As(err, &usage):
 		fmt.Fprintln(w, usage.message)

@@ -30,7 +30,7 @@ func (p *parsed[T]) String() string { return p.text }
 
 func (p *parsed[T]) Type() string { return p.kind }
 
-// PositiveFlag defines a flag for a number from 1 on.
+// PositiveFlag defines a flag that stores a number of at least 1 in *n. value is the default.
 func PositiveFlag[T int | int64](f *pflag.FlagSet, n *T, name, shorthand string, value T, usage string) {
 	*n = value
 	f.VarP(Parsed(n, "int", fmt.Sprint(value), func(text string) (T, error) {

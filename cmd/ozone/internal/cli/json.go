@@ -19,6 +19,8 @@ func PrintJSON(w io.Writer, v any) error {
 	return err
 }
 
+// indented returns v as indented JSON in Ozone's style, without a final newline. All lines but the first begin with
+// prefix.
 func indented(v any, prefix string) ([]byte, error) {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)

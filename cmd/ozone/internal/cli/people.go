@@ -15,6 +15,7 @@ import (
 // and iam.Person.Actor for a person from an identity provider. Any other name stays as it is. People can often choose
 // their own names, so root and users take precedence over a person with the same name.
 func RecordedName(ctx context.Context, c *client.Client, name string) (string, error) {
+	// These names need no lookup. UserName("") is the name of anonymous callers.
 	if slices.Contains([]string{"", ompb.Root, ompb.UserName("")}, name) {
 		return name, nil
 	}
@@ -33,7 +34,8 @@ func RecordedName(ctx context.Context, c *client.Client, name string) (string, e
 		return "", err
 	}
 	person, err := iam.StateOf(state.Documents).FindPerson(name)
-	// A web identity stays, because changes from before the store knew the person's name are recorded under it.
+	// If the name is the person's web identity (provider and subject), it is not replaced, because changes from before
+	// the store knew the person's name are recorded under that identity.
 	if person == nil || name == person.WebIdentity {
 		return name, err
 	}

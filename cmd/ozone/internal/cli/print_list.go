@@ -47,7 +47,7 @@ func (l *List) Add(v any, text string) error {
 		return err
 	}
 	separator := ","
-	if l.count == 1 {
+	if l.count == 1 { // the first item opens the array, after the start of any document around it
 		separator = l.before + "["
 	}
 	_, err = fmt.Fprintf(l.w, "%s\n%s  %s", separator, l.indent, b)
@@ -59,6 +59,7 @@ func (l *List) Close() error {
 	if !l.asJSON {
 		return nil
 	}
+	// l.before and l.after are the text of the JSON document around the array, if there is one.
 	end := "\n" + l.indent + "]"
 	if l.count == 0 { // Add has not printed the beginning
 		end = l.before + "[]"
@@ -95,10 +96,12 @@ func (l *Limit) AddFlags(f *pflag.FlagSet, name, shorthand string, length int, n
 
 // PrintPages prints the items up to the limit as a JSON array, and a note if there are more.
 func PrintPages[T, ID, JSON any](s *Session, pages Pages[T, ID], l Limit, show func(T) JSON) error {
+	// Without a filter (Keep), each fetched item is printed, so a page needs only as many items as the limit allows.
 	if !l.all && pages.Keep == nil {
 		pages.size = min(ListPage-1, l.length) + 1 // an extra item shows whether the list goes on
 	}
-	list := NewList(s.Out, true)
+	const asJSON = true
+	list := NewList(s.Out, asJSON)
 	err := pages.Each(func(item T) error {
 		if !l.all && list.count >= l.length {
 			fmt.Fprintf(s.Err, "Listed the first %d %s only. Use -%s N for more, -a for all.\n",

@@ -28,8 +28,9 @@ func NewQuotaCommands(s *Session, t QuotaTarget) []*cobra.Command {
 	return []*cobra.Command{newSetQuotaCommand(s, t), newClearQuotaCommand(s, t)}
 }
 
+// change sets or removes the limits of the volume, bucket or user that arg names.
 func (t QuotaTarget) change(ctx context.Context, s *Session, arg string, c client.QuotaChange) error {
-	of, host, err := t.Parse(arg)
+	scope, host, err := t.Parse(arg)
 	if err != nil {
 		return err
 	}
@@ -37,28 +38,29 @@ func (t QuotaTarget) change(ctx context.Context, s *Session, arg string, c clien
 		limitsBytes := c.Bytes != nil && *c.Bytes > 0 // 0 removes the limit
 		limitsObjects := c.Objects != nil && *c.Objects > 0
 		if limitsBytes || limitsObjects {
-			if err := checkCanBeLimited(ctx, cluster, of); err != nil {
+			if err := checkCanBeLimited(ctx, cluster, scope); err != nil {
 				return err
 			}
 		}
-		_, err := cluster.SetQuota(ctx, of, c)
+		_, err := cluster.SetQuota(ctx, scope, c)
 		return err
 	})
 }
 
 // checkCanBeLimited returns an error for a quota that om would accept, but that would not have the intended effect:
 // one on the volume s3v, or on a user who does not exist.
-func checkCanBeLimited(ctx context.Context, cluster Cluster, of client.UsageScope) error {
-	if of.Volume == S3Volume {
+func checkCanBeLimited(ctx context.Context, cluster Cluster, scope client.UsageScope) error {
+	if scope.Volume == S3Volume {
 		return ozerr.New(ozerr.InvalidArgument,
 			"%s shows the buckets of many volumes: limit a bucket or a user", S3Volume)
 	}
-	if of.User == "" {
+	if scope.User == "" {
 		return nil
 	}
-	owned, _, err := cluster.ListBuckets(ctx, client.ListBucketsOptions{Owner: of.User, Limit: 1})
-	if err == nil && len(owned) == 0 { // in open mode, an owner needs no account
-		_, err = cluster.GetUser(ctx, client.UserQuery{Name: of.User})
+	// A user exists if it owns a bucket or has an account. In open mode, an owner needs no account.
+	owned, _, err := cluster.ListBuckets(ctx, client.ListBucketsOptions{Owner: scope.User, Limit: 1})
+	if err == nil && len(owned) == 0 {
+		_, err = cluster.GetUser(ctx, client.UserQuery{Name: scope.User})
 	}
 	return err
 }

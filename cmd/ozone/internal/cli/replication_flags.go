@@ -30,6 +30,7 @@ func ReplicationFlags(f *pflag.FlagSet, config *client.ReplicationConfig, what s
 
 // replicationConfig returns what the values of --type and --replication stand for. Each may be "".
 func replicationConfig(kind, value string) (c client.ReplicationConfig, err error) {
+	// RATIS is Ozone's name for whole copies, and EC is erasure coding.
 	copies, copiesErr := ParseCopies(value)
 	isDefault := value == "" || value == "DEFAULT"
 	impliesRatis := kind == "" && copiesErr == nil // as in "-r THREE" without --type
@@ -45,6 +46,7 @@ func replicationConfig(kind, value string) (c client.ReplicationConfig, err erro
 	case kind == "RATIS" || impliesRatis:
 		return client.ReplicationConfig{Replication: copies, Scheme: client.SchemeNone}, copiesErr
 	}
+	// The type is EC or missing, and only a scheme of erasure coding is left as a valid value.
 	c.Scheme, err = client.SchemeName(value)
 	switch {
 	case err == nil && c.Scheme != client.SchemeNone:

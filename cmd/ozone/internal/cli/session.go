@@ -104,13 +104,14 @@ func AdminKey(c *conf.Config) ([]byte, error) {
 	if path != "" {
 		return adminkey.Read(path)
 	}
-	return adminkey.Load(c)
+	return adminkey.Load(c) // without a file: nil in open mode, and an error in secure mode
 }
 
-// adminKeyFile returns the configured file, or "". The configuration of a metadata server in open mode may name the
-// file that the server will create at its first secure start, as in compose/ozones3. Until then, the result is "".
+// adminKeyFile returns the path of the configured admin key, or "" if there is none to read.
 func adminKeyFile(c *conf.Config) (string, error) {
 	path := c.String("ozone.admin.key.file")
+	// Only a metadata server sets ozone.metadata.dirs. In open mode, its configuration may name a key file that it will
+	// create at its first secure start, as in compose/ozones3. So in that case a missing file is no error.
 	isOfOpenServer := c.IsSet("ozone.metadata.dirs") && !c.Bool("ozone.security.enabled")
 	if path == "" || !isOfOpenServer {
 		return path, nil
@@ -186,7 +187,7 @@ func suggestS3Bucket(ctx context.Context, c Cluster, a URI, err error) error {
 	if !errors.Is(err, ozerr.VolumeNotFound) || a.Bucket == "" {
 		return err
 	}
-	if _, missing := c.GetBucket(ctx, client.S3Bucket(a.Volume), ""); missing != nil {
+	if _, bucketErr := c.GetBucket(ctx, client.S3Bucket(a.Volume), ""); bucketErr != nil {
 		return err
 	}
 	return ozerr.New(ozerr.VolumeNotFound, "volume %s does not exist; for a path in the bucket, begin with s3://%[1]s/",

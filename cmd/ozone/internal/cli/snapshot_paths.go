@@ -26,6 +26,7 @@ func (c Cluster) GetObject(ctx context.Context, ref client.KeyRef, expectedOwner
 // ListObjects lists objects, or the points in time in .snapshot/.
 func (c Cluster) ListObjects(ctx context.Context, ref client.BucketRef,
 	o client.ListOptions) (client.Listing, error) {
+	// The index is the listing of .snapshot/ itself.
 	index, err := snapshotpath.IsIndex(ctx, c.Client, ref, o)
 	if err != nil {
 		return client.Listing{}, err
@@ -33,6 +34,7 @@ func (c Cluster) ListObjects(ctx context.Context, ref client.BucketRef,
 	if index {
 		return snapshotpath.Index(ctx, c.Client, ref, o)
 	}
+	// f is a folder such as .snapshot/monday/. For an ordinary prefix it is the zero value, which lists the present.
 	f, err := snapshotpath.Of(ctx, c.Client, ref, o.Prefix)
 	if err != nil {
 		return client.Listing{}, err
@@ -44,9 +46,11 @@ func (c Cluster) ListObjects(ctx context.Context, ref client.BucketRef,
 func (c Cluster) CopyObject(ctx context.Context, src, dst client.KeyRef,
 	o client.CopyOptions) (client.Object, error) {
 	sameBucket := src.Volume == dst.Volume && src.Bucket == dst.Bucket
-	if sameBucket && src.Key == dst.Key { // it would only reset the ACL
+	if sameBucket && src.Key == dst.Key { // such a copy would do nothing but reset the object's ACL
 		return client.Object{}, ozerr.New(ozerr.InvalidArgument, "%q cannot be copied onto itself", src.Key)
 	}
+	// f.Key turns a source such as .snapshot/monday/a into the key a at that point in time. Other keys stay as they
+	// are.
 	f, err := snapshotpath.Of(ctx, c.Client, src.BucketRef, src.Key)
 	if err == nil {
 		err = snapshotpath.CheckWrite(ctx, c.Client, dst.BucketRef, dst.Key)

@@ -47,7 +47,7 @@ func ReadKey(ctx context.Context, c Cluster, object client.Object, off, n int64,
 // StoreFile stores a file under a key, with a progress bar. "-" is standard input.
 func StoreFile(ctx context.Context, s *Session, c Cluster, file string, ref client.KeyRef, o client.PutOptions) error {
 	body := s.In
-	size := int64(-1)
+	size := int64(-1) // unknown
 	if file != "-" {
 		f, n, err := OpenFile(file)
 		if err != nil {
@@ -84,10 +84,11 @@ func OpenFile(name string) (f *os.File, size int64, err error) {
 	return f, info.Size(), nil
 }
 
-// FetchKey copies a key to a file, as WriteFile writes it, with a progress bar.
+// FetchKey copies a key to a file, with a progress bar. The file appears only when it is complete. force lets it
+// replace an existing file.
 func FetchKey(ctx context.Context, s *Session, c Cluster, ref client.KeyRef, file string, force bool) error {
 	if _, err := os.Lstat(file); err == nil && !force {
-		return exists(file)
+		return fileExistsError(file)
 	}
 	object, err := c.GetObject(ctx, ref, "")
 	if err != nil {
@@ -96,16 +97,18 @@ func FetchKey(ctx context.Context, s *Session, c Cluster, ref client.KeyRef, fil
 	bar := NewProgress(s.Err, object.Size, "get "+ref.Key)
 	defer bar.Close()
 	return WriteFile(file, force, func(w io.Writer) error {
-		return ReadKey(ctx, c, object, 0, -1, bar.Writer(w))
+		const toTheEnd = -1
+		return ReadKey(ctx, c, object, 0, toTheEnd, bar.Writer(w))
 	})
 }
 
-func exists(file string) error {
+func fileExistsError(file string) error {
 	return ozerr.New(FileExists, "%s exists. Use -f to overwrite it.", file)
 }
 
 // WriteFile creates the file with everything that fill writes, or not at all. It writes
 // to devices and pipes directly. A file that it replaces keeps its permissions, within the umask.
+// Without force, an existing file is an error.
 func WriteFile(target string, force bool, fill func(io.Writer) error) error {
 	mode := fs.FileMode(0o666)
 	if info, err := os.Stat(target); err == nil {
@@ -127,7 +130,7 @@ func WriteFile(target string, force bool, fill func(io.Writer) error) error {
 	}
 	// Unlike a rename, a link fails if the target exists.
 	if err := os.Link(temp, target); errors.Is(err, fs.ErrExist) {
-		return exists(target)
+		return fileExistsError(target)
 	} else if err != nil { // the file system has no hard links
 		return os.Rename(temp, target)
 	}

@@ -8,15 +8,16 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-// AddUnsupported adds hidden commands that fail with advice, whatever their arguments are. They are
-// commands of Ozone or MinIO that do not exist here, such as "admin pipeline". The advice names the command to use
-// instead, in quotation marks.
+// AddUnsupported adds hidden commands that fail with advice, whatever their arguments are. The keys of advice are
+// commands of Ozone or MinIO that do not exist here, such as "admin pipeline". The values say what to use instead, with
+// the command in quotation marks.
 func AddUnsupported(root *cobra.Command, advice map[string]string) {
 	for command, use := range advice {
 		group := root
 		name := command
 		if at := strings.LastIndexByte(command, ' '); at >= 0 {
-			group, _, _ = root.Find(strings.Fields(command[:at])) // the nearest group if there is none
+			// The words before the last one name the parent. If that is missing, Find returns its nearest ancestor.
+			group, _, _ = root.Find(strings.Fields(command[:at]))
 			name = command[at+1:]
 		}
 		group.AddCommand(&cobra.Command{

@@ -26,7 +26,8 @@ type URI struct {
 	Volume, Bucket, Key string
 }
 
-// parseURI splits s. It does not check names, because om does.
+// parseURI splits s3://bucket/key, o3://host/volume/bucket/key or /volume/bucket/key into its parts, of which the last
+// ones may be missing. It does not check names, because om does.
 func parseURI(s string) (URI, error) {
 	var a URI
 	rest := s
@@ -97,9 +98,9 @@ func ParseRoot(s string) (URI, error) {
 	return a, err
 }
 
-// parseAt parses an argument that must name something at a level or, with below, may name
-// something below it.
-func parseAt(s string, level Level, below bool) (URI, error) {
+// parseAt parses an argument that must name a volume, a bucket or a key, as level says. With allowsPrefix, a prefix of
+// keys may follow the name of a bucket.
+func parseAt(s string, level Level, allowsPrefix bool) (URI, error) {
 	a, err := parseURI(s)
 	if level >= BucketLevel && IsBareName(s) { // photos stands for /s3v/photos
 		a.Bucket = a.Volume
@@ -108,7 +109,7 @@ func parseAt(s string, level Level, below bool) (URI, error) {
 	if err != nil {
 		return a, err
 	}
-	endsAtBucket := level == BucketLevel && !below
+	endsAtBucket := level == BucketLevel && !allowsPrefix
 	switch {
 	case a.Volume == "":
 		err = badURI(s, "volume name is required")

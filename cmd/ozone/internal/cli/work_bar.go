@@ -66,6 +66,7 @@ func ShowWork(ctx context.Context, out io.Writer, c *client.Client, choose WorkC
 	return b
 }
 
+// show replaces the bar with one for w, or only erases it if w is nil. A new title gets a line above the bar.
 func (b *WorkBar) show(w *client.Work) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -80,7 +81,7 @@ func (b *WorkBar) show(w *client.Work) {
 	b.bar = progressbar.NewOptions64(int64(max(w.Total, w.Done+1)), // a full bar would not be drawn
 		progressbar.OptionSetWriter(Raw(b.out)),
 		progressbar.OptionSetWidth(workBarWidth),
-		progressbar.OptionSetPredictTime(false), // the store has watched the work for longer
+		progressbar.OptionSetPredictTime(false), // the store's own estimate is better: it has watched for longer
 		progressbar.OptionSetElapsedTime(false),
 		progressbar.OptionShowDescriptionAtLineEnd(),
 	)
