@@ -75,6 +75,7 @@ func printOMs(c *conf.Config, out io.Writer) error {
 	return err
 }
 
+// runGetconf prints the wanted settings, or all, with their sources. With --confKey (o.key), it prints one bare value.
 func runGetconf(o getconfOptions, settings []conf.Setting, wanted []string, out io.Writer) error {
 	if o.key != "" {
 		wanted = []string{o.key}
@@ -87,7 +88,7 @@ func runGetconf(o getconfOptions, settings []conf.Setting, wanted []string, out 
 		_, err = fmt.Fprintln(out, chosen[0].Value)
 		return err
 	}
-	if o.only {
+	if o.only { // --set-only
 		chosen = slices.DeleteFunc(chosen, func(s conf.Setting) bool { return s.Source == conf.SourceDefault })
 	}
 	return cli.PrintList(out, o.asJSON, chosen, func(s conf.Setting) (any, string) {
