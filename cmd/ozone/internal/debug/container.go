@@ -73,7 +73,7 @@ func runContainer(path string, s *cli.Session) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	f = store.WithZerosForBadSectors(f)
+	f = store.WithZerosForBadSectors(f) // a bad sector then shows up as damage, and does not end the scan
 	h, err := format.ReadFileHeader(f)
 	headerLost := errors.Is(err, format.ErrHeaderLost)
 	if headerLost {
@@ -83,7 +83,7 @@ func runContainer(path string, s *cli.Session) (err error) {
 	if err != nil {
 		return ozerr.Wrap(ozerr.ChecksumMismatch, err, "%s", path)
 	}
-	write := lines(s.Out)
+	write := jsonLines(s.Out)
 	if err := write.Encode(map[string]any{"file": path, "containerID": h.Container}); err != nil {
 		return err
 	}

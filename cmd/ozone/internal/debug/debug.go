@@ -22,8 +22,8 @@ func NewCommand(s *cli.Session) *cobra.Command {
 		newKeyCommand(s), newReplicasCommand(s), newContainerCommand(s), newOMCommand(s))
 }
 
-// lines writes JSON values, one on each line.
-func lines(w io.Writer) *json.Encoder {
+// jsonLines writes JSON values, one on each line.
+func jsonLines(w io.Writer) *json.Encoder {
 	e := json.NewEncoder(w)
 	e.SetEscapeHTML(false)
 	return e

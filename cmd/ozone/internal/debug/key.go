@@ -27,7 +27,7 @@ their containers.
 				return err
 			}
 			containers := map[uint64]*ompb.ContainerInfo{}
-			write := lines(s.Out)
+			write := jsonLines(s.Out)
 			for _, l := range locations {
 				info, known := containers[l.Container]
 				if !known {

@@ -49,7 +49,7 @@ The tables are ` + strings.Join(names, ", ") + `.
 
 // runOM prints a table from a metadata directory or from a backup.
 func runOM(path string, t omTable, s *cli.Session) error {
-	if err := dataformat.CheckDir(path); err != nil {
+	if err := dataformat.CheckDir(path); err != nil { // refuses a format that this release cannot read
 		return err
 	}
 	dir := filepath.Join(path, "table")
@@ -72,7 +72,7 @@ func runOM(path string, t omTable, s *cli.Session) error {
 	return errors.Join(dump(db, t, s), db.Close())
 }
 
-// unpack makes a database from the newest backup at path.
+// unpack makes a database in dir from the backup file at path, or from the newest backup in that directory.
 func unpack(path, dir string) error {
 	file, _, _, err := ombackup.Find(path)
 	if err != nil {
@@ -86,9 +86,10 @@ func unpack(path, dir string) error {
 	return errors.Join(err, stream.Close())
 }
 
+// dump prints each row of a table as a line of JSON.
 func dump(db *table.DB, t omTable, s *cli.Session) error {
 	view := db.View()
-	write := lines(s.Out)
+	write := jsonLines(s.Out)
 	defer view.Discard()
 	var failed error
 	t.scan(view, func(key []byte, m proto.Message) bool {

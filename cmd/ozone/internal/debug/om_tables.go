@@ -48,6 +48,8 @@ func messageTable[M proto.Message](name string, scan func(*table.Txn, []byte, []
 	}}
 }
 
+// versionTable returns an omTable for a table of object versions. Its scan calls f with each key and row, until f
+// returns false or the transaction has failed.
 func versionTable(name string, rows table.KeyTable) omTable {
 	return omTable{name, func(t *table.Txn, f func([]byte, proto.Message) bool) {
 		it := rows.Iter(t, nil)
@@ -66,7 +68,8 @@ func readable(key []byte) string {
 	text := make([]byte, len(key))
 	for i, b := range key {
 		switch {
-		case b == 0 && i > 0: // a zero byte separates the parts
+		// A zero byte separates the parts, but no text begins with one.
+		case b == 0 && i > 0:
 			text[i] = '/'
 		case b < ' ' || b > '~':
 			return hex.EncodeToString(key)

@@ -53,6 +53,8 @@ type (
 	}
 )
 
+// verifyReplicas verifies the key in the URI, or else all keys of its bucket. It prints the keys that have a bad
+// replica, and fails if there are any. With all, it prints the good keys too.
 func verifyReplicas(ctx context.Context, a cli.URI, all bool, c cli.Cluster, s *cli.Session) error {
 	result := struct {
 		Keys []keyResult `json:"keys"`
@@ -105,6 +107,7 @@ func verifyReplicas(ctx context.Context, a cli.URI, all bool, c cli.Cluster, s *
 }
 
 // blockResults groups the checks by block.
+// The checks of one block must follow each other.
 func blockResults(checks []client.ReplicaCheck) []blockResult {
 	blocks := []blockResult{}
 	sameBlock := func(a, b client.ReplicaCheck) bool { return a.Container == b.Container && a.Local == b.Local }
