@@ -8,7 +8,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 )
 
-// transfer calls do for each key of the sources, with its new name.
+// transfer is the common part of -cp and -mv. It calls do with the old and the new name of each key of the sources. The
+// last argument is the target, which may be overwritten only with force.
 func (f *files) transfer(ctx context.Context, args []string, force bool, do func(from, to client.KeyRef) error) error {
 	sources := args[:len(args)-1]
 	to := args[len(args)-1]

@@ -22,8 +22,8 @@ type files struct {
 	failures int
 }
 
-// failed reports an error in Hadoop's form. The command goes on with its next path.
-func (f *files) failed(err error) {
+// reportFailure prints and counts an error in Hadoop's form. The command goes on with its next path.
+func (f *files) reportFailure(err error) {
 	f.failures++
 	message := err.Error()
 	var coded *ozerr.Error
@@ -38,18 +38,19 @@ func (f *files) each(ctx context.Context, args []string, do func(file) error) er
 	return f.eachSource(ctx, args, func(found file, _ bool) error { return do(found) })
 }
 
-// eachSource is like each, and also tells do whether the paths may stand for several files.
+// eachSource calls do for each file or folder that the arguments name. several tells do that there may be more than one
+// source, so that the target of a copy must be a folder. A failure is printed, and the other paths follow.
 func (f *files) eachSource(ctx context.Context, args []string, do func(found file, several bool) error) error {
 	for _, arg := range args {
 		found, err := f.expand(ctx, arg)
 		if err != nil {
-			f.failed(err)
+			f.reportFailure(err)
 		}
 		mayMatchSeveral := len(found) > 1 || err != nil // after an error, found may be incomplete
 		several := len(args) > 1 || mayMatchSeveral
 		for _, file := range found {
 			if err := do(file, several); err != nil {
-				f.failed(err)
+				f.reportFailure(err)
 			}
 		}
 	}
@@ -57,6 +58,7 @@ func (f *files) eachSource(ctx context.Context, args []string, do func(found fil
 }
 
 // eachLocation calls do with each of the paths, at which there may be nothing.
+// A failure is printed and counted, and the other paths follow, so the result is always nil.
 func (f *files) eachLocation(args []string, do func(location) error) error {
 	for _, arg := range args {
 		p, err := parse(arg)
@@ -64,7 +66,7 @@ func (f *files) eachLocation(args []string, do func(location) error) error {
 			err = do(p)
 		}
 		if err != nil {
-			f.failed(err)
+			f.reportFailure(err)
 		}
 	}
 	return nil
@@ -89,17 +91,17 @@ func (f *files) stat(ctx context.Context, p location) (file, error) {
 		return file{location: p, folder: true}, nil
 	case p.Bucket == "":
 		v, err := f.store.GetVolume(ctx, p.Volume)
-		return file{location: p, folder: true, modified: v.Modified, owner: v.Owner}, missing(p, err)
+		return file{location: p, folder: true, modified: v.Modified, owner: v.Owner}, asNotFound(p, err)
 	case p.Key == "":
 		b, err := f.store.GetBucket(ctx, p.BucketRef(), "")
-		return file{location: p, folder: true, modified: b.Modified, owner: b.Owner}, missing(p, err)
+		return file{location: p, folder: true, modified: b.Modified, owner: b.Owner}, asNotFound(p, err)
 	}
 	o, err := f.store.GetObject(ctx, p.KeyRef(), "")
 	if err == nil {
 		return fileOf(p, o.ObjectInfo), nil
 	}
 	if !errors.Is(err, ozerr.KeyNotFound) {
-		return file{}, missing(p, err)
+		return file{}, asNotFound(p, err)
 	}
 	return f.statFolder(ctx, p)
 }
@@ -112,19 +114,19 @@ func (f *files) statFolder(ctx context.Context, p location) (file, error) {
 		if p.Key+"/" == snapshotpath.Root { // every bucket has the folder .snapshot/
 			return file{location: p, folder: true}, nil
 		}
-		err = named(p, errNotFound)
+		err = pathError(p, errNotFound)
 	}
 	if err != nil {
-		return file{}, missing(p, err)
+		return file{}, asNotFound(p, err)
 	}
 	return file{location: p, folder: true, modified: page.Objects[0].Modified, owner: page.Objects[0].Owner}, nil
 }
 
-// missing returns Hadoop's message if err says that something on the way to p does not exist.
-func missing(p location, err error) error {
+// asNotFound returns Hadoop's message if err says that something on the way to p does not exist.
+func asNotFound(p location, err error) error {
 	for _, code := range []ozerr.Code{ozerr.VolumeNotFound, ozerr.BucketNotFound, ozerr.KeyNotFound} {
 		if errors.Is(err, code) {
-			return named(p, errNotFound)
+			return pathError(p, errNotFound)
 		}
 	}
 	return err
@@ -140,10 +142,11 @@ func fileOf(p location, o client.ObjectInfo) file {
 
 // list calls do for everything in a folder, in order of name.
 func (f *files) list(ctx context.Context, p location, do func(file) error) error {
-	return f.listNamed(ctx, p, func() { f.failed(named(p, errNoFileName)) }, do)
+	return f.listNamed(ctx, p, func() { f.reportFailure(pathError(p, errNoFileName)) }, do)
 }
 
-// listNamed is like list, and calls skip for the entries whose name in the folder is empty.
+// listNamed calls do for each entry of the folder p: for the volumes of the root, the buckets of a volume, or the files
+// and subfolders in a bucket. It calls skip instead for an entry whose name in the folder would be empty.
 func (f *files) listNamed(ctx context.Context, p location, skip func(), do func(file) error) error {
 	switch {
 	case p.Volume == "":
@@ -166,10 +169,12 @@ func (f *files) listNamed(ctx context.Context, p location, skip func(), do func(
 		switch {
 		case name == prefix && !hasContent: // the empty key of this folder
 			return nil
-		case name == prefix, inside.Key == p.Key: // no path can name an object "dir/", or the folder of the key "/a"
+		// Two kinds of entries have an empty name, so that no path can reach them: an object "dir/" with content, and
+		// the folder before the slash of a key such as "/a".
+		case name == prefix, inside.Key == p.Key:
 			skip()
 			return nil
-		case o == nil:
+		case o == nil: // a common prefix, which is a subfolder
 			return do(file{location: inside, folder: true})
 		default:
 			return do(fileOf(inside, *o))
@@ -210,7 +215,8 @@ func (f *files) keys(ctx context.Context, p location, prefix, delimiter string,
 	return nil
 }
 
-// expand returns what is at a path, whose last part may be a pattern.
+// expand returns the files and folders that an argument names. If nothing has exactly that name, the last part of the
+// path may be a pattern with *, ? or [].
 func (f *files) expand(ctx context.Context, arg string) ([]file, error) {
 	p, err := parse(arg)
 	if err != nil {
@@ -221,19 +227,20 @@ func (f *files) expand(ctx context.Context, arg string) ([]file, error) {
 		return []file{found}, nil
 	}
 	// Hadoop also expands {a,b}, and patterns in folders. Those are not supported, and get an error that says so.
-	hasAlternatives, _ := path.Match("*{*,*}*", p.base())
+	hasAlternatives, _ := path.Match("*{*,*}*", p.base()) // a comma between braces
 	hasOtherPattern := hasAlternatives || strings.Contains(p.parent().String(), "*")
 	if errors.Is(err, errNotFound) && hasOtherPattern {
-		return nil, named(p, errPattern)
+		return nil, pathError(p, errPattern)
 	}
 	if !strings.ContainsAny(p.base(), "*?[") {
 		return nil, err
 	}
 	var matches []file
-	// An entry without a file name is an error only if the pattern includes it, as * does.
+	// The listing skips entries with an empty name, such as an object "dir/" with content. That is an error only if the
+	// pattern matches the empty name, as * does.
 	skip := func() {
 		if isMeant, _ := path.Match(p.base(), ""); isMeant {
-			f.failed(named(p.parent(), errNoFileName))
+			f.reportFailure(pathError(p.parent(), errNoFileName))
 		}
 	}
 	err = f.listNamed(ctx, p.parent(), skip, func(entry file) error {
@@ -244,18 +251,19 @@ func (f *files) expand(ctx context.Context, arg string) ([]file, error) {
 		return err
 	})
 	if err == nil && len(matches) == 0 {
-		err = named(p, errNotFound)
+		err = pathError(p, errNotFound)
 	}
-	return matches, missing(p, err)
+	return matches, asNotFound(p, err)
 }
 
-// statAsWritten is like stat for the location of an argument, and respects the slashes that parse has dropped.
-// In S3, a//b and a/b are different keys, and there can be an object a beside the folder a/.
+// statAsWritten is like stat, but respects the slashes in the argument arg, which parse has dropped from its location
+// p. In S3, a//b and a/b are different keys, and there can be an object a beside the folder a/.
 func (f *files) statAsWritten(ctx context.Context, p location, arg string) (file, error) {
 	stat := f.stat
 	if strings.HasSuffix(arg, "/") && p.Key != "" {
 		stat = f.statFolder
 	}
+	// The key as it was typed (a//b) is tried first, and the cleaned key (a/b) only if that does not exist.
 	if written := p.withKeyOf(arg); written.Key != p.Key {
 		if found, err := stat(ctx, written); !errors.Is(err, errNotFound) {
 			return found, err

@@ -51,6 +51,8 @@ func (given flags) has(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(given, name) })
 }
 
+// verbs returns all verbs. The columns are: the names, the usage, the description, the accepted flags, the least and
+// the most number of arguments (most 0: no limit), and the implementation.
 func verbs() []verb {
 	return []verb{
 		{[]string{"ls"}, "[-d] [-h] [-C] [-R] <path>...", "list folders", "d h C R", 0, 0, list},
@@ -124,6 +126,7 @@ func NewCommand(s *cli.Session) *cobra.Command {
 		Long:               strings.TrimRight(help.String(), "\n"),
 		DisableFlagParsing: true, // these flags use one dash
 		RunE: func(cmd *cobra.Command, args []string) error {
+			// In "--om host -ls -R /", the global flags stand before the verb. The rest belongs to the verb.
 			at := verbIndex(args, cmd.Root().PersistentFlags())
 			if err := cmd.Root().PersistentFlags().Parse(args[:at]); err != nil {
 				return cli.Usagef("%v", err)
@@ -138,14 +141,14 @@ func NewCommand(s *cli.Session) *cobra.Command {
 	}
 }
 
-// verbIndex returns the position of the verb after the flags of every command, len(args) if there is none.
+// verbIndex returns the position of the verb, which follows the global flags, or len(args) if there is no verb.
 func verbIndex(args []string, global *pflag.FlagSet) int {
 	for i := 0; i < len(args); i++ {
 		if isVerb(args[i]) {
 			return i
 		}
 		flag := global.Lookup(strings.TrimPrefix(args[i], "--"))
-		takesValue := flag != nil && flag.NoOptDefVal == ""
+		takesValue := flag != nil && flag.NoOptDefVal == "" // pflag sets NoOptDefVal for switches such as --verbose
 		if takesValue {
 			i++ // the value is no verb, even in "--conf test"
 		}
@@ -153,11 +156,12 @@ func verbIndex(args []string, global *pflag.FlagSet) int {
 	return len(args)
 }
 
-// isVerb reports whether an argument looks like a verb, and not like a flag of every command.
+// isVerb reports whether an argument looks like a verb such as -ls, and not like a global flag or its value. An unknown
+// word with one dash counts as a verb, so that it is reported as an unknown command.
 func isVerb(arg string) bool {
 	name, dash := strings.CutPrefix(arg, "-")
 	switch {
-	case find(name) != nil:
+	case findVerb(name) != nil:
 		return true
 	case !dash || len(name) <= 1: // a value, or a short flag such as -h
 		return false
@@ -169,7 +173,7 @@ func isVerb(arg string) bool {
 // isFlag reports whether an argument after the verb is a flag. A single dash stands for standard input.
 func isFlag(arg string) bool { return strings.HasPrefix(arg, "-") && arg != "-" }
 
-func find(name string) *verb {
+func findVerb(name string) *verb {
 	for _, v := range verbs() {
 		if slices.Contains(v.names, name) {
 			return &v
@@ -180,7 +184,7 @@ func find(name string) *verb {
 
 // run runs a verb with its flags and paths.
 func run(ctx context.Context, s *cli.Session, name string, args []string) error {
-	v := find(name)
+	v := findVerb(name)
 	if v == nil {
 		if advice := instead(name); advice != "" {
 			return ozerr.New(ozerr.NotSupported, "ozone fs -%s: %s", name, advice)
@@ -202,7 +206,7 @@ func run(ctx context.Context, s *cli.Session, name string, args []string) error 
 		}
 		given = append(given, flag)
 	}
-	tooMany := v.most > 0 && len(args) > v.most
+	tooMany := v.most > 0 && len(args) > v.most // 0 means no limit
 	if len(args) < v.least || tooMany {
 		return cli.Usagef("-%s: %d paths are the wrong number\nUsage: ozone fs -%s %s", name, len(args), name, v.usage)
 	}
@@ -212,11 +216,12 @@ func run(ctx context.Context, s *cli.Session, name string, args []string) error 
 	}
 	return s.WithCluster(ctx, host, func(ctx context.Context, c cli.Cluster) error {
 		f := &files{store: c, session: s, verb: name}
+		// A verb such as -test answers with an exit code alone. Other errors are printed, and counted in f.failures.
 		var code cli.ExitCode
 		if err := v.run(ctx, f, given, args); errors.As(err, &code) {
 			return code
 		} else if err != nil {
-			f.failed(err)
+			f.reportFailure(err)
 		}
 		if f.failures > 0 {
 			return cli.ExitCode(1)

@@ -27,11 +27,11 @@ func printTail(ctx context.Context, f *files, _ flags, args []string) error {
 	return f.print(ctx, args, func(size int64) (off, n int64) { return max(0, size-shown), min(size, shown) })
 }
 
-// print prints a part of each file.
+// print prints a range of each file. part chooses its offset and length from the size of the file.
 func (f *files) print(ctx context.Context, args []string, part func(size int64) (off, n int64)) error {
 	return f.each(ctx, args, func(found file) error {
 		if found.folder {
-			return named(found.location, errFolder)
+			return pathError(found.location, errFolder)
 		}
 		o, err := f.store.GetObject(ctx, found.KeyRef(), "")
 		if err != nil {
@@ -42,6 +42,8 @@ func (f *files) print(ctx context.Context, args []string, part func(size int64) 
 	})
 }
 
+// get implements -get: it copies files and folders to the local path in the last argument. With a single argument, it
+// copies into the working directory.
 func get(ctx context.Context, f *files, given flags, args []string) error {
 	target := "."
 	if len(args) > 1 {
@@ -51,13 +53,13 @@ func get(ctx context.Context, f *files, given flags, args []string) error {
 	info, err := os.Stat(target)
 	targetIsFolder := err == nil && info.IsDir()
 	return f.eachSource(ctx, args, func(found file, several bool) error {
-		if several && !targetIsFolder {
-			return named(target, errNotFound)
+		if several && !targetIsFolder { // several sources need an existing folder
+			return pathError(target, errNotFound)
 		}
 		to := target
 		if targetIsFolder {
-			if !filepath.IsLocal(found.base()) {
-				return outside(found, target)
+			if !filepath.IsLocal(found.base()) { // a key can end with ".."
+				return outsideError(found, target)
 			}
 			to = filepath.Join(target, found.base())
 		}
@@ -68,11 +70,12 @@ func get(ctx context.Context, f *files, given flags, args []string) error {
 	})
 }
 
-// outside returns the error for a key like "a/../b", which is outside of the folder.
-func outside(entry file, folder string) error {
+// outsideError returns the error for a key like "a/../b", which is outside of the folder.
+func outsideError(entry file, folder string) error {
 	return fmt.Errorf("`%s' would be a file outside of %s", entry.location, folder)
 }
 
+// fetchFolder copies everything below a folder into the local folder "to". force lets it replace existing files.
 func (f *files) fetchFolder(ctx context.Context, folder file, to string, force bool) error {
 	if err := os.MkdirAll(to, 0o777); err != nil {
 		return err
@@ -81,8 +84,9 @@ func (f *files) fetchFolder(ctx context.Context, folder file, to string, force b
 	fetched := map[string]bool{}
 	return f.walk(ctx, folder, func(entry file) error {
 		name := strings.TrimPrefix(entry.String(), folder.String())
+		// A key with ".." must not lead out of the local folder. Join removes the slash with which name may begin.
 		if !filepath.IsLocal(filepath.FromSlash(path.Join(".", name))) {
-			return outside(entry, to)
+			return outsideError(entry, to)
 		}
 		local := filepath.Join(to, filepath.FromSlash(name))
 		if entry.folder {
@@ -98,7 +102,7 @@ func (f *files) fetchFolder(ctx context.Context, folder file, to string, force b
 func (f *files) fetch(ctx context.Context, from file, to string, force bool) error {
 	err := cli.FetchKey(ctx, f.session, f.store, from.KeyRef(), to, force)
 	if errors.Is(err, cli.FileExists) {
-		return named(to, errExists)
+		return pathError(to, errExists)
 	}
-	return missing(from.location, err)
+	return asNotFound(from.location, err)
 }

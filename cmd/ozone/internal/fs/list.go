@@ -21,6 +21,7 @@ func (given flags) bytesOf(n int64) string {
 	return fmt.Sprint(n)
 }
 
+// list implements -ls. With -d, it shows a folder itself instead of its entries.
 func list(ctx context.Context, f *files, given flags, args []string) error {
 	if len(args) == 0 {
 		args = []string{"/"}
@@ -41,9 +42,9 @@ func (f *files) listFolder(ctx context.Context, folder file, given flags) error 
 		return nil
 	})
 	if err != nil {
-		return missing(folder.location, err)
+		return asNotFound(folder.location, err)
 	}
-	if len(entries) > 0 && !given.has("R", "C") {
+	if len(entries) > 0 && !given.has("R", "C") { // neither -R nor -C
 		err = f.session.Printf("Found %d items\n", len(entries))
 	}
 	for _, entry := range entries {
@@ -98,25 +99,27 @@ func diskUsage(ctx context.Context, f *files, given flags, args []string) error 
 	})
 }
 
+// count implements -count: it prints the numbers of folders, files and bytes at each path. A folder counts itself too.
 func count(ctx context.Context, f *files, given flags, args []string) error {
 	return f.each(ctx, args, func(found file) error {
-		var folders, plain, size int64
+		var folderCount, fileCount, size int64
 		if found.folder {
-			folders++
+			folderCount++
 		}
 		err := f.walk(ctx, found, func(e file) error {
 			if e.folder {
-				folders++
+				folderCount++
 			} else {
-				plain++
+				fileCount++
 				size += e.size
 			}
 			return nil
 		})
-		return f.session.Done(err, "%12d %12d %18s %s\n", folders, plain, given.bytesOf(size), found.location)
+		return f.session.Done(err, "%12d %12d %18s %s\n", folderCount, fileCount, given.bytesOf(size), found.location)
 	})
 }
 
+// diskFree implements -df. It fails while the metadata is unavailable, because the status then has no sizes.
 func diskFree(ctx context.Context, f *files, given flags, _ []string) error {
 	s, err := f.store.Status(ctx)
 	if err = cmp.Or(err, s.CheckFigures()); err != nil {
@@ -131,6 +134,8 @@ func diskFree(ctx context.Context, f *files, given flags, _ []string) error {
 		percent)
 }
 
+// stat implements -stat: it prints properties of each path, by default the date. The first argument may be a format
+// with Hadoop's placeholders. A key has no group (%g) and no block size (%o), so its owner and its size stand in.
 func stat(ctx context.Context, f *files, _ flags, args []string) error {
 	format := "%y"
 	if strings.Contains(args[0], "%") {
@@ -178,7 +183,7 @@ func test(ctx context.Context, f *files, given flags, args []string) error {
 func checksum(ctx context.Context, f *files, _ flags, args []string) error {
 	return f.each(ctx, args, func(found file) error {
 		if found.folder {
-			return named(found.location, errFolder)
+			return pathError(found.location, errFolder)
 		}
 		return f.session.Printf("%s\tETag\t%s\n", found.location, found.etag)
 	})

@@ -20,7 +20,7 @@ type location struct {
 // o3fs://bucket.volume[.om]/key.
 func parse(arg string) (location, error) {
 	scheme, rest, ok := strings.Cut(arg, "://")
-	if !ok || strings.Contains(scheme, "/") {
+	if !ok || strings.Contains(scheme, "/") { // a plain path, whose key may contain "://"
 		return location{}.at(arg), nil
 	}
 	authority, rest, _ := strings.Cut(rest, "/")
@@ -108,6 +108,7 @@ func (p location) child(name string) location {
 func (p location) parent() location {
 	switch {
 	case p.Key != "":
+		// With the added slash, the parent of the key "a" is "" and not ".".
 		p.Key = strings.TrimPrefix(path.Dir("/"+p.Key), "/")
 	case p.Bucket != "":
 		p.Bucket = ""
@@ -117,8 +118,9 @@ func (p location) parent() location {
 	return p
 }
 
+// String returns the path with the scheme and the authority that the user has typed, which are in p.root.
 func (p location) String() string {
-	if p.inBucket {
+	if p.inBucket { // the root names the bucket already, as s3://photos does
 		return p.root + "/" + p.Key
 	}
 	text := p.root + "/" + p.Volume
@@ -154,5 +156,5 @@ const (
 	errOtherBucket = problem("Keys cannot move to another bucket; use -cp and -rm")
 )
 
-// named adds a path to an error.
-func named(path any, err error) error { return fmt.Errorf("`%s': %w", path, err) }
+// pathError adds a path to an error.
+func pathError(path any, err error) error { return fmt.Errorf("`%s': %w", path, err) }

@@ -22,18 +22,19 @@ func (f *files) makeFolder(ctx context.Context, p location, parents bool) error 
 	found, err := f.stat(ctx, p)
 	switch {
 	case err == nil && !parents:
-		return named(p, errExists)
+		return pathError(p, errExists)
 	case err == nil && !found.folder:
-		return named(p, errNoFolder)
+		return pathError(p, errNoFolder)
 	case err == nil:
 		return nil
 	case !errors.Is(err, errNotFound):
 		return err
 	}
+	// Nothing is at p. Its parent is created, or else must be an existing folder.
 	if parents {
 		err = f.makeFolder(ctx, p.parent(), true)
 	} else if found, err = f.stat(ctx, p.parent()); err == nil && !found.folder {
-		err = named(p.parent(), errNoFolder)
+		err = pathError(p.parent(), errNoFolder)
 	}
 	if err != nil {
 		return err
@@ -54,8 +55,8 @@ func (f *files) makeFolder(ctx context.Context, p location, parents bool) error 
 	return cli.PutKey(ctx, f.store, ref, strings.NewReader(""), client.PutOptions{})
 }
 
-// target returns the location of the copy of a file: in `to` if that is a folder or ends with a slash, else
-// `to` itself.
+// target returns where the copy of the file with this name goes. If the path "to" is a folder or ends with a slash, the
+// copy goes into it; otherwise "to" is the path of the copy. many says that the command has several sources.
 func (f *files) target(ctx context.Context, to, name string, many bool) (location, error) {
 	p, err := parse(to)
 	if err != nil {
@@ -69,10 +70,10 @@ func (f *files) target(ctx context.Context, to, name string, many bool) (locatio
 	case err != nil && !errors.Is(err, errNotFound):
 		return p, err
 	case many: // several files need a folder
-		return p, named(p, errNotFound)
+		return p, pathError(p, errNotFound)
 	}
 	if p.Key == "" {
-		return p, errTooHigh
+		return p, errTooHigh // a file needs a bucket above it
 	}
 	return p, nil
 }
@@ -81,7 +82,7 @@ func (f *files) target(ctx context.Context, to, name string, many bool) (locatio
 func (f *files) checkAbsent(ctx context.Context, p location) error {
 	_, err := f.stat(ctx, p)
 	if err == nil {
-		return named(p, errExists)
+		return pathError(p, errExists)
 	}
 	if errors.Is(err, errNotFound) {
 		return nil
@@ -89,12 +90,14 @@ func (f *files) checkAbsent(ctx context.Context, p location) error {
 	return err
 }
 
+// put implements -put: it stores local files and folders at the last path. Only with -f does it overwrite.
 func put(ctx context.Context, f *files, given flags, args []string) error {
 	sources := args[:len(args)-1]
 	to := args[len(args)-1]
 	for _, source := range sources {
 		source = strings.TrimPrefix(source, "file://")
-		absolute, err := filepath.Abs(source) // "." is no name for a key
+		// The copy is named after the source. For a source such as ".", only the absolute path has that name.
+		absolute, err := filepath.Abs(source)
 		if err != nil {
 			return err
 		}
@@ -106,7 +109,7 @@ func put(ctx context.Context, f *files, given flags, args []string) error {
 			err = f.storeAll(ctx, source, p)
 		}
 		if err != nil {
-			f.failed(err)
+			f.reportFailure(err)
 		}
 	}
 	return nil
@@ -116,7 +119,7 @@ func put(ctx context.Context, f *files, given flags, args []string) error {
 func (f *files) storeAll(ctx context.Context, source string, p location) error {
 	info, err := os.Stat(source)
 	isFolder := err == nil && info.IsDir()
-	if source == "-" || !isFolder {
+	if source == "-" || !isFolder { // "-" is standard input; storeFile also reports a missing file
 		return f.storeFile(ctx, source, p)
 	}
 	return filepath.WalkDir(source, func(name string, e iofs.DirEntry, err error) error {
@@ -132,7 +135,8 @@ func (f *files) storeAll(ctx context.Context, source string, p location) error {
 			at = p.child(filepath.ToSlash(inside))
 		}
 		if e.IsDir() {
-			return f.makeFolder(ctx, at, true)
+			const withParents = true
+			return f.makeFolder(ctx, at, withParents)
 		}
 		return f.storeFile(ctx, name, at)
 	})
@@ -141,11 +145,12 @@ func (f *files) storeAll(ctx context.Context, source string, p location) error {
 func (f *files) storeFile(ctx context.Context, source string, p location) error {
 	err := cli.StoreFile(ctx, f.session, f.store, source, p.KeyRef(), client.PutOptions{})
 	if errors.Is(err, cli.FileNotFound) {
-		return named(source, errNotFound)
+		return pathError(source, errNotFound)
 	}
-	return missing(p, err)
+	return asNotFound(p, err)
 }
 
+// touch implements -touch: it creates an empty key at each path where nothing exists.
 func touch(ctx context.Context, f *files, given flags, args []string) error {
 	return f.eachLocation(args, func(p location) error {
 		if _, err := f.stat(ctx, p); !errors.Is(err, errNotFound) {
@@ -154,6 +159,6 @@ func touch(ctx context.Context, f *files, given flags, args []string) error {
 		if given.has("c") { // -c: do not create
 			return nil
 		}
-		return missing(p, cli.PutKey(ctx, f.store, p.KeyRef(), strings.NewReader(""), client.PutOptions{}))
+		return asNotFound(p, cli.PutKey(ctx, f.store, p.KeyRef(), strings.NewReader(""), client.PutOptions{}))
 	})
 }

@@ -24,20 +24,23 @@ func (f *files) keysOf(ctx context.Context, from file) (names []string, prefix s
 	return names, prefix, err
 }
 
+// remove implements -rm. With -f, a missing path is no error.
 func remove(ctx context.Context, f *files, given flags, args []string) error {
 	for _, arg := range args {
 		found, err := f.expand(ctx, arg)
 		isIgnored := given.has("f") && errors.Is(err, errNotFound)
 		if err != nil && !isIgnored {
-			f.failed(err)
+			f.reportFailure(err)
 		}
+		// expand falls back to a/b if the key a//b does not exist. But those are different keys, and a deletion must
+		// not hit one that the user has not named.
 		if len(found) > 0 && isRespelled(arg, found[0]) {
-			f.failed(named(arg, errRespelled))
+			f.reportFailure(pathError(arg, errRespelled))
 			continue
 		}
 		for _, entry := range found {
 			if err := f.remove(ctx, entry, given); err != nil {
-				f.failed(err)
+				f.reportFailure(err)
 				continue
 			}
 			if err := f.session.Printf("Deleted %s\n", entry.location); err != nil {
@@ -58,6 +61,7 @@ func isRespelled(arg string, found file) bool {
 // safeLimit is how many files -safely deletes without asking: the default of Hadoop.
 const safeLimit = 100
 
+// remove deletes a file or, with -r, a folder with all its keys.
 func (f *files) remove(ctx context.Context, entry file, given flags) error {
 	switch {
 	case entry.Volume == "":
@@ -68,7 +72,7 @@ func (f *files) remove(ctx context.Context, entry file, given flags) error {
 		return fmt.Errorf(`%s is a bucket; use "ozone sh bucket delete -r %s/%s"`,
 			entry.location, entry.Volume, entry.Bucket)
 	case entry.folder && !given.has("r", "R"):
-		return named(entry.location, errFolder)
+		return pathError(entry.location, errFolder)
 	}
 	names, _, err := f.keysOf(ctx, entry)
 	if err != nil {
@@ -79,7 +83,7 @@ func (f *files) remove(ctx context.Context, entry file, given flags) error {
 		var answer string
 		_, _ = fmt.Fscanln(f.session.In, &answer) // no answer means no
 		if !strings.EqualFold(answer, "y") && !strings.EqualFold(answer, "yes") {
-			return named(entry.location, errAborted)
+			return pathError(entry.location, errAborted)
 		}
 	}
 	return f.deleteKeys(ctx, entry.BucketRef(), names)
@@ -102,10 +106,11 @@ func (f *files) deleteKeys(ctx context.Context, ref client.BucketRef, names []st
 	return nil
 }
 
+// removeFolders implements -rmdir: it deletes empty folders inside of buckets, but no buckets or volumes.
 func removeFolders(ctx context.Context, f *files, given flags, args []string) error {
 	return f.each(ctx, args, func(found file) error {
 		if !found.folder || found.Key == "" {
-			return named(found.location, errNoFolder)
+			return pathError(found.location, errNoFolder)
 		}
 		names, prefix, err := f.keysOf(ctx, found)
 		if err != nil {
@@ -117,7 +122,7 @@ func removeFolders(ctx context.Context, f *files, given flags, args []string) er
 			if given.has("ignore-fail-on-non-empty") {
 				return nil
 			}
-			return named(found.location, errNotEmpty)
+			return pathError(found.location, errNotEmpty)
 		}
 		return f.deleteKeys(ctx, found.BucketRef(), names)
 	})

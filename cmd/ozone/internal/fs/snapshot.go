@@ -16,7 +16,7 @@ func onBucket(do func(context.Context, *files, location, []string) error) func(c
 	[]string) error {
 	return func(ctx context.Context, f *files, _ flags, args []string) error {
 		bucket := args[0]
-		if cli.IsBareName(bucket) {
+		if cli.IsBareName(bucket) { // parse would take "photos" for a volume
 			bucket = "s3://" + bucket
 		}
 		p, err := parse(bucket)
@@ -24,9 +24,9 @@ func onBucket(do func(context.Context, *files, location, []string) error) func(c
 			return err
 		}
 		if p.Bucket == "" || p.Key != "" {
-			return named(p, errNoBucket)
+			return pathError(p, errNoBucket)
 		}
-		return missing(p, do(ctx, f, p, args[1:]))
+		return asNotFound(p, do(ctx, f, p, args[1:]))
 	}
 }
 
