@@ -32,7 +32,7 @@ func Command(args []string) []string {
 	case mc.HasCommand(args[0]):
 		return append([]string{"mc"}, args...)
 	}
-	if _, err := exec.LookPath(args[0]); err == nil {
+	if _, err := exec.LookPath(args[0]); err == nil { // a program such as sh; anything else is a command of ozone
 		return args
 	}
 	return append([]string{"ozone"}, args...)
@@ -48,7 +48,7 @@ func Healthcheck(ctx context.Context) int {
 	// The separate servers have their own health checks. Their name is the first or second word: "om" or "ozone om".
 	for _, arg := range mainArgs[:min(2, len(mainArgs))] {
 		if name := filepath.Base(arg); slices.Contains(servers, name) {
-			start([]string{name, "healthcheck"}) // returns only if it fails
+			start([]string{name, "healthcheck"}) // replaces this process, and returns only if that fails
 			return 1
 		}
 	}
@@ -73,10 +73,11 @@ func words(cmdline string) []string {
 	return strings.FieldsFunc(cmdline, func(r rune) bool { return r <= ' ' || strings.ContainsRune(`"';&`, r) })
 }
 
-// onlyClients reports whether a container only runs mc or a script, as those of minio/mc do, which have no health
-// check: no process names a server, and none has written to /data.
+// onlyClients reports whether this container runs only mc or a script: no process names a server, and nothing was
+// written to /data. Such a container replaces one of the image minio/mc, which has no health check to fail.
 func onlyClients(root fs.FS) bool {
 	processes, _ := fs.Glob(root, "proc/[0-9]*/cmdline") // the pattern is valid
+	// The dot in local.run matches the zero byte between two arguments, or the space in a script.
 	server := regexp.MustCompile(`\b(server|local.run|om|datanode|s3g)\b`)
 	data, _ := fs.Glob(root, "data/[^.]*") // the image itself has a hidden file there
 	if len(processes) == 0 || len(data) > 0 {

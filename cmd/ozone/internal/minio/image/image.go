@@ -20,7 +20,8 @@ func Run(name string, args []string) (code int, ok bool) {
 	if name == "entrypoint" {
 		return start(Command(args)), true
 	}
-	if code, ok := coreutils.Run(name, args); ok { // signals simply end these
+	// These tools run before signals are caught, so that a signal simply kills them.
+	if code, ok := coreutils.Run(name, args); ok {
 		return code, true
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

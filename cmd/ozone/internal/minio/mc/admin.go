@@ -28,7 +28,7 @@ func (s *session) newAdminCommand() *cobra.Command {
 func (s *session) newDeleteCommand(use, short, operation, parameter, done string) *cobra.Command {
 	return s.adminCommand(use, short, func(ctx context.Context, a *adminAPI, args []string) error {
 		_, err := a.send(ctx, http.MethodDelete, operation, url.Values{parameter: {args[0]}}, nil)
-		return s.confirm(err, done, args[0])
+		return s.printIfOK(err, done, args[0])
 	})
 }
 

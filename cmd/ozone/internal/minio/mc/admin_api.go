@@ -22,7 +22,7 @@ const adminTimeout = 30 * time.Second
 
 func (s *session) adminAPI(path string) (*adminAPI, error) {
 	name, _, _ := strings.Cut(path, "/")
-	a, err := s.known(name)
+	a, err := s.existingAlias(name)
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +45,8 @@ const (
 	encryptedResponse = true
 )
 
-// get reads a document into out.
+// get decodes the JSON response to an operation of MinIO's admin API into out. encrypted says that this operation
+// encrypts its response with the caller's secret key.
 func (a *adminAPI) get(ctx context.Context, operation string, query url.Values, encrypted bool, out any) error {
 	response, err := a.send(ctx, http.MethodGet, operation, query, nil)
 	if err == nil && encrypted {
@@ -57,7 +58,8 @@ func (a *adminAPI) get(ctx context.Context, operation string, query url.Values, 
 	return json.Unmarshal(response, out)
 }
 
-// put sends an encrypted document. If out is not nil, the response has one too.
+// put sends in as JSON that is encrypted with the caller's secret key, as MinIO's admin API expects it. Unless out is
+// nil, it decrypts the response and decodes it into out.
 func (a *adminAPI) put(ctx context.Context, method, operation string, query url.Values, in, out any) error {
 	text, err := json.Marshal(in)
 	if err != nil {

@@ -43,7 +43,8 @@ func (s *session) newClusterCommand() *cobra.Command {
 			s.newExportCommand("export-bucket-metadata", "bucket-metadata")))
 }
 
-// newImportCommand returns the command that sends a file. failures returns what was not imported.
+// newImportCommand returns a command that sends a zip file to an operation of the admin API. failures finds in the
+// response what was not imported.
 func (s *session) newImportCommand(short, operation string,
 	failures func(response []byte) ([]string, error)) *cobra.Command {
 	return s.adminCommand("import ALIAS FILE", short, func(ctx context.Context, a *adminAPI, args []string) error {
@@ -59,24 +60,24 @@ func (s *session) newImportCommand(short, operation string,
 		for _, f := range failed {
 			fmt.Fprintln(s.out, "not imported:", f)
 		}
-		return s.confirm(err, "Imported %s\n", args[0])
+		return s.printIfOK(err, "Imported %s\n", args[0])
 	})
 }
 
 // newExportCommand returns the command that writes a file into the current folder, with the name that MinIO's client
 // gives it. Only its owner can read the file, because it may contain secrets.
-func (s *session) newExportCommand(operation, content string) *cobra.Command {
+func (s *session) newExportCommand(operation, nameSuffix string) *cobra.Command {
 	return s.adminCommand("export ALIAS", "Write a zip file", func(ctx context.Context, a *adminAPI, _ []string) error {
 		zipped, err := a.send(ctx, http.MethodGet, operation, url.Values{}, nil)
 		if err != nil {
 			return err
 		}
-		name := a.alias + "-" + content + ".zip"
+		name := a.alias + "-" + nameSuffix + ".zip"
 		f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		if err != nil {
 			return err
 		}
 		_, err = f.Write(zipped)
-		return s.confirm(cmp.Or(err, f.Sync(), f.Close()), "Exported to %s\n", name)
+		return s.printIfOK(cmp.Or(err, f.Sync(), f.Close()), "Exported to %s\n", name)
 	})
 }

@@ -77,7 +77,7 @@ func (s *session) newKeyAddCommand(name string) *cobra.Command {
 			if len(args) > 0 {
 				in["targetUser"] = args[0]
 			}
-			k.addLimits(in, "policy", "expiration")
+			k.addLimits(in, "policy", "expiration") // the fields for --policy and --expiry
 			var out struct {
 				Credentials struct{ AccessKey, SecretKey string }
 			}
@@ -139,7 +139,7 @@ func (s *session) newKeyEditCommand() *cobra.Command {
 	cmd := s.adminCommand("edit ALIAS ACCESSKEY", "Change an access key",
 		func(ctx context.Context, a *adminAPI, args []string) error {
 			in := document{"newSecretKey": k.secret, "newName": k.name, "newDescription": k.description}
-			k.addLimits(in, "newPolicy", "newExpiration")
+			k.addLimits(in, "newPolicy", "newExpiration") // the fields for --policy and --expiry
 			return s.changeKey(ctx, a, args[0], in)
 		})
 	cmd.Flags().StringVar(&k.secret, "secret-key", "", "new `secret` of the key")
@@ -161,5 +161,5 @@ func (s *session) newKeyStatusCommand(name, status string) *cobra.Command {
 
 func (s *session) changeKey(ctx context.Context, a *adminAPI, accessKey string, changes document) error {
 	err := a.put(ctx, http.MethodPost, "update-service-account", url.Values{"accessKey": {accessKey}}, changes, nil)
-	return s.confirm(err, "Changed access key `%s` successfully.\n", accessKey)
+	return s.printIfOK(err, "Changed access key `%s` successfully.\n", accessKey)
 }

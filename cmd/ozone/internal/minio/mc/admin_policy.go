@@ -25,7 +25,7 @@ func (s *session) newPolicyCommand() *cobra.Command {
 				return err
 			}
 			_, err = a.send(ctx, http.MethodPut, "add-canned-policy", url.Values{"name": {args[0]}}, policy)
-			return s.confirm(err, "Created policy `%s` successfully.\n", args[0])
+			return s.printIfOK(err, "Created policy `%s` successfully.\n", args[0])
 		})
 	create.Aliases = []string{"add"}
 	info := s.adminCommand("info ALIAS POLICY", "Print a policy",
@@ -83,15 +83,15 @@ func (s *session) newEntitiesCommand() *cobra.Command {
 
 // newAttachCommand returns the command "attach" or "detach", whichever name is.
 func (s *session) newAttachCommand(name string) *cobra.Command {
-	var user, of string
+	var user, groupName string
 	cmd := s.adminCommand(name+" ALIAS POLICY...", capital(name)+" policies",
 		func(ctx context.Context, a *adminAPI, args []string) error {
-			in := map[string]any{"policies": args, "user": user, "group": of}
+			in := map[string]any{"policies": args, "user": user, "group": groupName}
 			err := a.put(ctx, http.MethodPost, "idp/builtin/policy/"+name, nil, in, &struct{}{})
-			return s.confirm(err, "%sed Policies: %v\n", capital(name), args)
+			return s.printIfOK(err, "%sed Policies: %v\n", capital(name), args)
 		})
 	cmd.Flags().StringVarP(&user, "user", "u", "", "`name` of the user")
-	cmd.Flags().StringVarP(&of, "group", "g", "", "`name` of the group")
+	cmd.Flags().StringVarP(&groupName, "group", "g", "", "`name` of the group")
 	cmd.MarkFlagsOneRequired("user", "group")
 	cmd.MarkFlagsMutuallyExclusive("user", "group")
 	return cmd
@@ -110,6 +110,6 @@ func (s *session) newPolicySetCommand() *cobra.Command {
 				"policyName": {args[0]}, "userOrGroup": {name}, "isGroup": {fmt.Sprint(kind == "group")},
 			}
 			_, err := a.send(ctx, http.MethodPut, "set-user-or-group-policy", query, nil)
-			return s.confirm(err, "Policy `%s` is set on %s `%s`\n", args[0], kind, name)
+			return s.printIfOK(err, "Policy `%s` is set on %s `%s`\n", args[0], kind, name)
 		})
 }

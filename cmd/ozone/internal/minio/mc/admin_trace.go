@@ -39,11 +39,12 @@ type tracedRequest struct {
 }
 
 func (s *session) newTraceCommand() *cobra.Command {
-	var verbose, failed bool
+	var verbose, onlyFailed bool
 	var path string
 	cmd := s.adminCommand("trace ALIAS", "Print the requests to a store as they end, until it is stopped",
 		func(ctx context.Context, a *adminAPI, _ []string) error {
-			query := url.Values{"s3": {"true"}, "err": {fmt.Sprint(failed)}}
+			// The store streams one JSON value for each request to S3; with "err", only for the failed ones.
+			query := url.Values{"s3": {"true"}, "err": {fmt.Sprint(onlyFailed)}}
 			lines, err := a.Open(ctx, http.MethodGet, "trace", query, nil)
 			if err != nil {
 				return err
@@ -54,7 +55,7 @@ func (s *session) newTraceCommand() *cobra.Command {
 				var r tracedRequest
 				var text json.RawMessage // --json prints all fields, also those that tracedRequest lacks
 				err := in.Decode(&text)
-				if ctx.Err() != nil {
+				if ctx.Err() != nil { // Ctrl-C is the normal end
 					return nil
 				}
 				if err == nil {
@@ -73,7 +74,7 @@ func (s *session) newTraceCommand() *cobra.Command {
 		})
 	f := cmd.Flags()
 	f.BoolVarP(&verbose, "verbose", "v", false, "print the headers too")
-	f.BoolVarP(&failed, "errors", "e", false, "only failed requests")
+	f.BoolVarP(&onlyFailed, "errors", "e", false, "only failed requests")
 	f.StringVar(&path, "path", "", "`pattern` of the paths, such as photos/*")
 	f.BoolP("all", "a", false, "no effect: there are only requests to S3")
 	return cmd

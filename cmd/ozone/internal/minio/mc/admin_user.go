@@ -24,7 +24,7 @@ func (s *session) newUserCommand() *cobra.Command {
 			}
 			user := map[string]string{"secretKey": args[1], "status": "enabled"}
 			err := a.put(ctx, http.MethodPut, "add-user", url.Values{"accessKey": {args[0]}}, user, nil)
-			return s.confirm(err, "Added user `%s` successfully.\n", args[0])
+			return s.printIfOK(err, "Added user `%s` successfully.\n", args[0])
 		})
 	remove := s.newDeleteCommand("remove ALIAS ACCESSKEY", "Delete a user", "remove-user", "accessKey",
 		"Removed user `%s` successfully.\n")
@@ -40,7 +40,7 @@ func (s *session) newStatusCommand(kind, name, done string) *cobra.Command {
 		func(ctx context.Context, a *adminAPI, args []string) error {
 			query := url.Values{parameter: {args[0]}, "status": {done}}
 			_, err := a.send(ctx, http.MethodPut, "set-"+kind+"-status", query, nil)
-			return s.confirm(err, "%s %s `%s` successfully.\n", capital(done), kind, args[0])
+			return s.printIfOK(err, "%s %s `%s` successfully.\n", capital(done), kind, args[0])
 		})
 }
 
@@ -91,7 +91,7 @@ func (s *session) newGroupCommand() *cobra.Command {
 				return err
 			}
 			_, err = a.send(ctx, http.MethodPut, "update-group-members", nil, body)
-			return s.confirm(err, "Changed group `%s` successfully.\n", args[0])
+			return s.printIfOK(err, "Changed group `%s` successfully.\n", args[0])
 		})
 	}
 	add := change("add ALIAS GROUP [USER...]", "Add users to a group", false)
@@ -101,6 +101,7 @@ func (s *session) newGroupCommand() *cobra.Command {
 		if err := a.get(ctx, "groups", nil, plainResponse, &names); err != nil {
 			return err
 		}
+		// The empty last name ends the last line.
 		return s.print(document{"groups": names}, "%s", strings.Join(append(names, ""), "\n"))
 	})
 	info := s.adminCommand("info ALIAS GROUP", "Show a group",

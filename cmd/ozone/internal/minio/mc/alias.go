@@ -77,9 +77,10 @@ func (s *session) save(c *configuration) error {
 	return atomicfile.ReplaceFile(s.configPath(), content, atomicfile.Sync)
 }
 
-// find returns the alias name: the one in the variable MC_HOST_name, or the configured one.
+// find looks up an alias: in the variable MC_HOST_name, or else in the configuration. It reports whether there is one.
 func (s *session) find(name string) (alias, bool, error) {
-	if name == "s3:" { // s3://photos would otherwise be a folder on this machine
+	// "s3:" is the first part of s3://photos. As an unknown alias, it would make that path a folder on this machine.
+	if name == "s3:" {
 		return alias{}, false, errors.New(`mc works with several stores, so write ALIAS/BUCKET in place of ` +
 			`s3://BUCKET; "mc alias list" shows the aliases`)
 	}
@@ -131,7 +132,7 @@ func (s *session) connect(a alias, retries int) (*minio.Client, error) {
 		return nil, err
 	}
 	lookup := minio.BucketLookupAuto
-	switch a.Path {
+	switch a.Path { // --path: whether the bucket is named in the path of a URL, or in its host
 	case "on":
 		lookup = minio.BucketLookupPath
 	case "off":
@@ -202,7 +203,8 @@ func (s *session) setAlias(ctx context.Context, name string, a alias) error {
 	if strings.ContainsAny(name, "/ ") || name == "" {
 		return fmt.Errorf("%q is not a valid alias", name)
 	}
-	store, err := s.connect(a, 1)
+	const attempts = 1
+	store, err := s.connect(a, attempts)
 	if err != nil {
 		return err
 	}
@@ -219,7 +221,7 @@ func (s *session) setAlias(ctx context.Context, name string, a alias) error {
 		return err
 	}
 	c.Aliases[name] = a
-	return s.confirm(s.save(c), "Added `%s` successfully.\n", name)
+	return s.printIfOK(s.save(c), "Added `%s` successfully.\n", name)
 }
 
 func (s *session) newAliasListCommand() *cobra.Command {
@@ -258,7 +260,7 @@ func (s *session) newAliasRemoveCommand() *cobra.Command {
 			return noAlias(args[0])
 		}
 		delete(c.Aliases, args[0])
-		return s.confirm(s.save(c), "Removed `%s` successfully.\n", args[0])
+		return s.printIfOK(s.save(c), "Removed `%s` successfully.\n", args[0])
 	})
 }
 
@@ -267,8 +269,8 @@ func noAlias(name string) error {
 		"mc alias set %[1]s URL ACCESSKEY SECRETKEY", name)
 }
 
-// known is find for an alias that must exist.
-func (s *session) known(name string) (alias, error) {
+// existingAlias is find for an alias that must exist.
+func (s *session) existingAlias(name string) (alias, error) {
 	a, ok, err := s.find(name)
 	if err == nil && !ok {
 		err = noAlias(name)

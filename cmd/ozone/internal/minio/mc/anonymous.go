@@ -45,7 +45,8 @@ A folder also has the access of the folders above it.`
 	cmd := group("anonymous", "Manage the access of anonymous users", set, get, list, setJSON, getJSON)
 	cmd.Aliases = []string{"policy"}
 	run := cmd.RunE
-	cmd.RunE = func(cmd *cobra.Command, args []string) error { // the oldest form: policy download ALIAS/BUCKET
+	// The oldest clients leave out "set": policy download ALIAS/BUCKET.
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) < 2 {
 			return run(cmd, args)
 		}
@@ -57,6 +58,8 @@ A folder also has the access of the folders above it.`
 	return cmd
 }
 
+// setAnonymous changes the bucket policy so that anyone has the access that word names, such as "download", at each
+// path. Then it checks that the change has that effect.
 func (s *session) setAnonymous(ctx context.Context, word string, paths []string) error {
 	access, ok := cli.AnonymousAccess[word]
 	if !ok {
@@ -98,7 +101,8 @@ func (s *session) confirmAnonymous(ctx context.Context, t target, word string) e
 	}
 	wanted := cli.AnonymousAccess[word]
 	notes := remarks(t, public)
-	// Further rights to read are an error only for "private": a folder for uploads in a bucket for downloads is common.
+	// An unwanted right to write is always an error. An unwanted right to read is one only for "private", because a
+	// folder for uploads in a bucket for downloads is common.
 	isStillWritable := public.Write && !wanted.Write
 	isNotPrivate := wanted == authz.Rights{} && public.Any()
 	tooOpen := isStillWritable || isNotPrivate

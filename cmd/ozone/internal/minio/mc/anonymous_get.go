@@ -27,14 +27,18 @@ func (s *session) getAnonymous(ctx context.Context, t target) error {
 	return s.print(fields, "Access permission for `%s` is `%s`\n%s", t, word, remarks(t, public))
 }
 
+// listAnonymous prints a line for t and for each folder below it in which something is public.
 func (s *session) listAnonymous(ctx context.Context, t target) error {
 	public, err := s.publicAccess(ctx, t)
 	if err != nil {
 		return err
 	}
-	if public.More && len(public.Folders) > 0 { // public folders set More too, but get their own lines
+	// More says that more is public than the rights of the whole prefix, which makes its access "custom". Public
+	// folders set More too, but get their own lines, so More stays only if it has another cause.
+	if public.More && len(public.Folders) > 0 {
 		public.More = !foldersExplainAll(ctx, t, public)
 	}
+	// The list has other words for the access than "anonymous set" has.
 	names := map[string]string{"download": "readonly", "upload": "writeonly", "public": "readwrite", "custom": "custom"}
 	for _, folder := range append([]authz.PublicAccess{public.PublicAccess}, public.Folders...) {
 		if !folder.Any() {
@@ -49,8 +53,9 @@ func (s *session) listAnonymous(ctx context.Context, t target) error {
 	return nil
 }
 
-// foldersExplainAll reports whether nothing is public but the plain rights at the prefix and in its folders. A right
-// under a condition is more than that, for example. If the policy cannot be read, the answer is false.
+// foldersExplainAll reports whether the plain rights (list, read, write) of the prefix and of its public folders
+// describe everything that is public. They do not if an ACL or a statement with a condition allows more, for example.
+// If the policy cannot be read, the answer is false.
 func foldersExplainAll(ctx context.Context, t target, public api.PublicAccess) bool {
 	if public.ByACL || public.ByObjectACL {
 		return false
@@ -59,7 +64,8 @@ func foldersExplainAll(ctx context.Context, t target, public api.PublicAccess) b
 	if err != nil {
 		return false
 	}
-	// The folders are closed in a copy of the policy, the inner ones first, so that they do not count for the outer.
+	// A public subfolder would count as "more" for the folder around it. So the inner folders are tested first, and
+	// each is then made private in a local copy of the policy.
 	policy := []byte(content)
 	for _, folder := range slices.Backward(public.Folders) {
 		if mayAllowMore(policy, t.bucket, folder.Prefix) {
@@ -72,12 +78,13 @@ func foldersExplainAll(ctx context.Context, t target, public api.PublicAccess) b
 	return !mayAllowMore(policy, t.bucket, public.Prefix)
 }
 
-// mayAllowMore reports whether a policy may make more public below a prefix than the plain rights of that prefix.
+// mayAllowMore reports whether a policy may allow anonymous callers more below a prefix than the plain rights (list,
+// read, write) of the whole prefix: for some keys, under conditions, or by other actions. An invalid policy may.
 func mayAllowMore(policy []byte, bucket, prefix string) bool {
 	if len(policy) == 0 {
 		return false
 	}
-	parsed, err := authz.Parse(policy, "")
+	parsed, err := authz.Parse(policy, "") // without a bucket, the resources are not checked
 	if err != nil {
 		return true
 	}
@@ -94,7 +101,7 @@ func accessWord(public authz.PublicAccess) string {
 	return "custom"
 }
 
-// remarks returns lines with what the word for the access does not say.
+// remarks returns the lines that follow a word such as "download" or "custom", with the details that it leaves out.
 func remarks(t target, public api.PublicAccess) string {
 	var lines strings.Builder
 	custom := accessWord(public.PublicAccess) == "custom"
@@ -145,6 +152,7 @@ func describe(public authz.PublicAccess) string {
 	if len(verbs) == 0 {
 		return "make certain requests"
 	}
+	// More is whatever exceeds the Rights to list, read and write. It is mentioned only beside one of those.
 	if public.More && public.Rights != (authz.Rights{}) {
 		verbs = append(verbs, "make certain other requests")
 	}
@@ -180,6 +188,7 @@ func (s *session) publicAccess(ctx context.Context, t target) (public api.Public
 	case status >= http.StatusInternalServerError && status != http.StatusNotImplemented:
 		return public, fmt.Errorf("the store cannot say what is public: %s", response.Status)
 	}
+	// Any other response, such as a listing in XML or a refusal, means that the extension is not available.
 	return publicByPolicy(ctx, t, prefix)
 }
 
@@ -188,7 +197,7 @@ const presignedFor = 15 * time.Minute
 
 // publicByPolicy computes what is public below a prefix from the bucket policy alone.
 func publicByPolicy(ctx context.Context, t target, prefix string) (public api.PublicAccess, err error) {
-	public.ObjectACLs = true // the store may have them
+	public.ObjectACLs = true // ACLs of objects may allow more, which the policy does not show
 	content, err := t.GetBucketPolicy(ctx, t.bucket)
 	if err != nil || content == "" {
 		return public, err

@@ -37,13 +37,14 @@ func (s *session) newMakeBucketCommand() *cobra.Command {
 				folder := strings.TrimSuffix(t.key, "/") + "/"
 				_, err = t.PutObject(ctx, t.bucket, folder, strings.NewReader(""), 0, minio.PutObjectOptions{})
 			}
-			return s.confirm(err, "Bucket created successfully `%s`.\n", t)
+			return s.printIfOK(err, "Bucket created successfully `%s`.\n", t)
 		})
+	// For a path without an alias, "mb" creates a folder on this machine, as MinIO's client does.
 	inStores := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, paths []string) (err error) {
 		for _, path := range paths {
 			if s.isNewFolder(path) {
-				err = s.confirm(os.MkdirAll(path, 0o777), "Bucket created successfully `%s`.\n", path)
+				err = s.printIfOK(os.MkdirAll(path, 0o777), "Bucket created successfully `%s`.\n", path)
 			} else {
 				err = inStores(cmd, []string{path})
 			}
@@ -79,6 +80,7 @@ func (s *session) newRemoveBucketCommand() *cobra.Command {
 			return errors.New("it is not a bucket; rm deletes objects")
 		}
 		err := t.RemoveBucket(ctx, t.bucket)
+		// The deletion is tried first, so that --force does not empty a bucket that could not be deleted anyway.
 		emptyingMayHelp := err != nil && !refusedEvenIfEmpty(err)
 		if force && emptyingMayHelp {
 			all := func(minio.ObjectInfo) bool { return true }
@@ -87,7 +89,7 @@ func (s *session) newRemoveBucketCommand() *cobra.Command {
 			}
 			err = t.RemoveBucket(ctx, t.bucket)
 		}
-		return s.confirm(err, "Removed `%s` successfully.\n", t)
+		return s.printIfOK(err, "Removed `%s` successfully.\n", t)
 	})
 	cmd.Flags().BoolVar(&force, "force", false, "delete the objects too")
 	cmd.Flags().Bool("dangerous", false, "no effect")
@@ -103,10 +105,10 @@ func refusedEvenIfEmpty(err error) bool {
 
 func (s *session) newVersionCommand() *cobra.Command {
 	enable := s.bucketCommand("enable ALIAS/BUCKET", "Enable versioning", func(ctx context.Context, t target) error {
-		return s.confirm(t.EnableVersioning(ctx, t.bucket), "%s versioning is enabled\n", t)
+		return s.printIfOK(t.EnableVersioning(ctx, t.bucket), "%s versioning is enabled\n", t)
 	})
 	suspend := s.bucketCommand("suspend ALIAS/BUCKET", "Suspend versioning", func(ctx context.Context, t target) error {
-		return s.confirm(t.SuspendVersioning(ctx, t.bucket), "%s versioning is suspended\n", t)
+		return s.printIfOK(t.SuspendVersioning(ctx, t.bucket), "%s versioning is suspended\n", t)
 	})
 	info := s.bucketCommand("info ALIAS/BUCKET", "Show whether versioning is enabled",
 		func(ctx context.Context, t target) error {
@@ -127,7 +129,8 @@ func (s *session) newVersionCommand() *cobra.Command {
 func (s *session) newTagCommand() *cobra.Command {
 	set := s.settingCommand("set ALIAS/BUCKET[/KEY] KEY1=VALUE1&KEY2=VALUE2", "Replace the tags",
 		func(ctx context.Context, t target, args []string) error {
-			set, err := tags.Parse(args[0], t.key != "")
+			isObject := t.key != ""
+			set, err := tags.Parse(args[0], isObject)
 			if err != nil {
 				return err
 			}
@@ -136,7 +139,7 @@ func (s *session) newTagCommand() *cobra.Command {
 			} else {
 				err = t.PutObjectTagging(ctx, t.bucket, t.key, set, minio.PutObjectTaggingOptions{})
 			}
-			return s.confirm(err, "Tags set for %s.\n", t)
+			return s.printIfOK(err, "Tags set for %s.\n", t)
 		})
 	list := s.bucketCommand("list ALIAS/BUCKET[/KEY]", "List the tags",
 		func(ctx context.Context, t target) (err error) {
@@ -178,7 +181,7 @@ func (s *session) newEncryptCommand() *cobra.Command {
 			}
 			return s.eachBucket(ctx, args[len(args)-1:], withoutKey(func(ctx context.Context, t target) error {
 				err := t.SetBucketEncryption(ctx, t.bucket, c)
-				return s.confirm(err, "Auto encryption configuration has been set successfully for %s\n", t)
+				return s.printIfOK(err, "Auto encryption configuration has been set successfully for %s\n", t)
 			}))
 		})
 	info := s.bucketCommand("info ALIAS/BUCKET", "Show whether new objects are encrypted",
@@ -217,7 +220,7 @@ func (s *session) newCORSCommand() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("%s must be XML, as \"mc cors set --help\" shows it: %w", args[0], err)
 			}
-			return s.confirm(t.SetBucketCors(ctx, t.bucket, c), "Set bucket CORS config successfully.\n")
+			return s.printIfOK(t.SetBucketCors(ctx, t.bucket, c), "Set bucket CORS config successfully.\n")
 		})
 	set.Long = `Replace the rules with those in an XML file such as this one:
 

@@ -24,9 +24,9 @@ func command(use, short string, run func(ctx context.Context, args []string) err
 // are optional, one with "..." can be repeated, and flags come last.
 func asInUsage(use string) cobra.PositionalArgs {
 	arguments, _, _ := strings.Cut(use, " --")
-	words := strings.Fields(arguments)[1:]
+	words := strings.Fields(arguments)[1:] // without the name of the command
 	required := 0
-	brackets := 0
+	brackets := 0 // that are open; one pair can span words, as in [ACCESSKEY SECRETKEY]
 	for _, word := range words {
 		if brackets == 0 && word[0] != '[' {
 			required++
@@ -92,7 +92,7 @@ func group(name, short string, commands ...*cobra.Command) *cobra.Command {
 		if len(args) == 0 {
 			return cmd.Help()
 		}
-		return fmt.Errorf("%s: unknown command; %s", cmd.CommandPath()+" "+args[0], useTheirs(cmd))
+		return fmt.Errorf("%s: unknown command; %s", cmd.CommandPath()+" "+args[0], adviceIfUnknown(cmd))
 	}
 	g.AddCommand(commands...)
 	return g

@@ -24,6 +24,7 @@ func (o *putOptions) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&o.storageClass, "storage-class", "", "storage `class` of the objects")
 }
 
+// parse turns the flags into the options of an upload. --attr has the form "Cache-Control=no-cache;color=red".
 func (o *putOptions) parse() (minio.PutObjectOptions, error) {
 	p := minio.PutObjectOptions{StorageClass: o.storageClass, UserMetadata: map[string]string{}}
 	for pair := range strings.SplitSeq(o.attributes, ";") {
@@ -41,7 +42,8 @@ func (o *putOptions) parse() (minio.PutObjectOptions, error) {
 	if o.tags == "" {
 		return p, nil
 	}
-	set, err := tags.Parse(o.tags, true)
+	const isObject = true
+	set, err := tags.Parse(o.tags, isObject)
 	if err == nil {
 		p.UserTags = set.ToMap()
 	}
@@ -54,6 +56,7 @@ var headers = [...]string{"Content-Type", "Cache-Control", "Content-Disposition"
 
 // setHeader sets a standard header, and reports whether name is one.
 func setHeader(o *minio.PutObjectOptions, name, value string) bool {
+	// The fields are in the same order as their names in headers.
 	fields := [len(headers)]*string{&o.ContentType, &o.CacheControl, &o.ContentDisposition, &o.ContentEncoding,
 		&o.ContentLanguage}
 	for i, header := range headers {
@@ -85,22 +88,22 @@ func (s *session) newCopyCommand() *cobra.Command {
 				return errors.New("--version-id is for one object, without --recursive")
 			}
 			sources := args[:len(args)-1]
-			last := args[len(args)-1]
+			to := args[len(args)-1]
 			if len(sources) > 1 {
 				s.copied = map[string]string{} // two sources with the same name must not overwrite each other
 			}
 			for _, source := range sources {
 				e := entry{}
-				isFile := true
+				isFile := true // without --recursive, copyFile refuses a folder
 				if recursive {
-					e, isFile, err = s.single(ctx, source)
+					e, isFile, err = s.statFile(ctx, source)
 				}
 				switch {
 				case err != nil: // returned below
 				case !isFile:
-					err = s.copyFolder(ctx, source, last, wanted, options)
+					err = s.copyFolder(ctx, source, to, wanted, options)
 				case wanted(source, e):
-					err = s.copyFile(ctx, source, last, len(sources) > 1, options)
+					err = s.copyFile(ctx, source, to, len(sources) > 1, options)
 				}
 				if err != nil {
 					return fmt.Errorf("%s: %w", source, err)
@@ -113,7 +116,7 @@ func (s *session) newCopyCommand() *cobra.Command {
 	o.addFlags(cmd.Flags())
 	q.addAges(cmd.Flags())
 	addIgnoredFlags(cmd.Flags())
-	return s.withRewind(s.withVersion(cmd), 1)
+	return s.withRewind(s.withVersion(cmd), exceptLastPath)
 }
 
 // addIgnoredFlags adds flags for what this mc always does, or never needs.
@@ -153,14 +156,15 @@ func (s *session) destination(ctx context.Context, to, name string, into bool) (
 	if b, remote := target.(objects); remote && !into {
 		// Only the store knows whether a path without a slash, such as store/photos/2026, is a folder.
 		b.key += newName
-		named, err := b.asFolder(ctx, false)
+		const withVersions = false
+		named, err := b.asFolder(ctx, withVersions) // adds a slash if it is one
 		if err != nil {
 			return nil, "", err
 		}
 		into = !named.lacksSlash()
 	}
-	if into && newName != "" {
-		target, err = s.whole(to)
+	if into && newName != "" { // the last part of the path is no new name, but belongs to the folder
+		target, err = s.folderAt(to)
 		newName = ""
 	}
 	return target, cmp.Or(newName, name), err
@@ -183,10 +187,11 @@ func (s *session) eachInFolder(ctx context.Context, source, to string, wanted fu
 	if err != nil {
 		return err
 	}
-	target, err := s.whole(to)
+	target, err := s.folderAt(to)
 	if err != nil {
 		return err
 	}
+	// prefix is the folder that the copies get in the target. A whole bucket, "." and ".." give them none.
 	prefix := path.Base(source) + "/"
 	b, remote := from.(objects)
 	isWholeBucket := remote && b.key == ""
@@ -200,6 +205,7 @@ func (s *session) eachInFolder(ctx context.Context, source, to string, wanted fu
 		if !wanted(name, e) {
 			return nil
 		}
+		// Two keys such as a/b and a//b must not end up in the same local file.
 		if err := files.claim(target, prefix+name); err != nil {
 			return err
 		}
@@ -212,30 +218,31 @@ func (s *session) copy(ctx context.Context, from folder, name string, to folder,
 	o minio.PutObjectOptions) error {
 	source := strings.TrimRight(from.String(), "/") + "/" + name
 	target := strings.TrimRight(to.String(), "/") + "/" + newName
+	// With several sources, s.copied has the source of each target so far, so that no copy overwrites another.
 	if s.copied != nil {
 		if other, taken := s.copied[nameIn(to, target)]; taken && other != source {
 			return fmt.Errorf("%s and %s would both be copied to %s", other, source, target)
 		}
 		s.copied[nameIn(to, target)] = source
 	}
-	content, own, size, err := from.get(ctx, name)
+	content, ofSource, size, err := from.get(ctx, name)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = content.Close() }()
-	o.ContentType = cmp.Or(o.ContentType, own.ContentType)
-	o.CacheControl = cmp.Or(o.CacheControl, own.CacheControl)
-	o.ContentDisposition = cmp.Or(o.ContentDisposition, own.ContentDisposition)
-	o.ContentEncoding = cmp.Or(o.ContentEncoding, own.ContentEncoding)
-	o.ContentLanguage = cmp.Or(o.ContentLanguage, own.ContentLanguage)
+	o.ContentType = cmp.Or(o.ContentType, ofSource.ContentType)
+	o.CacheControl = cmp.Or(o.CacheControl, ofSource.CacheControl)
+	o.ContentDisposition = cmp.Or(o.ContentDisposition, ofSource.ContentDisposition)
+	o.ContentEncoding = cmp.Or(o.ContentEncoding, ofSource.ContentEncoding)
+	o.ContentLanguage = cmp.Or(o.ContentLanguage, ofSource.ContentLanguage)
 	if len(o.UserMetadata) == 0 {
-		o.UserMetadata = own.UserMetadata
+		o.UserMetadata = ofSource.UserMetadata
 	}
 	if len(o.UserTags) == 0 {
-		o.UserTags = own.UserTags
+		o.UserTags = ofSource.UserTags
 	}
-	if own.ServerSideEncryption != nil && keepsEncryption(ctx, from, to, name) {
-		o.ServerSideEncryption = own.ServerSideEncryption
+	if ofSource.ServerSideEncryption != nil && keepsEncryption(ctx, from, to, name) {
+		o.ServerSideEncryption = ofSource.ServerSideEncryption
 	}
 	if err := to.put(ctx, newName, content, size, o); err != nil {
 		return fmt.Errorf("%s: %w", newName, err)

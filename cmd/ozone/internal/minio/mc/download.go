@@ -32,11 +32,12 @@ type download struct {
 	err    error // of the last Read
 }
 
-// download opens the object with this key.
+// download opens the object with this key. The reader verifies its length and, if the store has one, its digest.
 func (t target) download(ctx context.Context, key string) (*download, error) {
 	core := minio.Core{Client: t.Client}
 	options := minio.GetObjectOptions{VersionID: t.version}
-	options.Set("Accept-Encoding", "identity") // otherwise Caddy asks for gzip, and decompresses the object
+	// Without this header, a proxy such as Caddy asks for gzip, and decompresses an object that is stored as gzip.
+	options.Set("Accept-Encoding", "identity")
 	options.Set("X-Amz-Checksum-Mode", "ENABLED")
 	body, info, _, err := core.GetObject(ctx, t.bucket, key, options)
 	if err != nil {
@@ -53,8 +54,8 @@ func (t target) download(ctx context.Context, key string) (*download, error) {
 	if d.digest != nil && info.Size > 0 {
 		return d, nil
 	}
-	// Only the length is left to verify. A proxy that changes a body also changes its Content-Length, so the length
-	// comes from the response to HEAD, which has no body.
+	// There is no digest, or the response has no length above 0. A proxy that changes a body also changes its
+	// Content-Length, so the length to verify comes from the response to HEAD, which has no body.
 	stored, err := t.StatObject(ctx, t.bucket, key, options)
 	if err != nil {
 		return nil, errors.Join(err, body.Close())
@@ -66,8 +67,9 @@ func (t target) download(ctx context.Context, key string) (*download, error) {
 	return d, nil
 }
 
-// digestOf returns a hash function and its value for the whole content, or nil. Digests of the digests of parts are
-// of no use, because an imported object can have other parts than its ETag says.
+// digestOf returns a hash function and the value that the whole content must have: a CRC, or else the ETag if that is
+// an MD5. It returns nil if there is neither. The checksums of multipart uploads that are computed from those of the
+// parts are not used, because an imported object can have other parts than its ETag says.
 func digestOf(info minio.ObjectInfo) (hash.Hash, []byte) {
 	for algorithm, text := range map[minio.ChecksumType]string{
 		minio.ChecksumCRC64NVME: info.ChecksumCRC64NVME,
@@ -82,6 +84,7 @@ func digestOf(info minio.ObjectInfo) (hash.Hash, []byte) {
 	}
 	sum, err := hex.DecodeString(info.ETag)
 	looksLikeMD5 := err == nil && len(sum) == md5.Size
+	// With aws:kms, the ETag looks like an MD5, but is not that of the content.
 	isOpaque := strings.HasPrefix(info.Metadata.Get(encrypt.SseGenericHeader), "aws:kms")
 	if looksLikeMD5 && !isOpaque {
 		return md5.New(), sum
@@ -89,7 +92,8 @@ func digestOf(info minio.ObjectInfo) (hash.Hash, []byte) {
 	return nil, nil
 }
 
-// Read withholds the last bytes of a download that differs: an upload of a known size would not read on to the error.
+// Read implements io.Reader, and verifies the object at its end. If that fails, it returns the error instead of the
+// last bytes. Otherwise an upload of a known size would get all its bytes, stop reading, and never see the error.
 func (d *download) Read(p []byte) (n int, _ error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -107,11 +111,12 @@ func (d *download) Read(p []byte) (n int, _ error) {
 	if d.err = d.verify(); d.err != nil {
 		return 0, d.err
 	}
-	d.err = io.EOF
+	d.err = io.EOF // for the next call
 	return n, nil
 }
 
-// verify is called when the body has ended, or should have.
+// verify returns errDiffers unless the bytes that were read have the length and the digest of the object. It is called
+// when the body has ended, or has reached the expected length.
 func (d *download) verify() error {
 	// One more byte is enough to show that the body is too long.
 	surplus, err := io.Copy(io.Discard, io.LimitReader(d.body, 1))

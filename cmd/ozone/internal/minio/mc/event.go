@@ -88,10 +88,10 @@ func (s *session) newEventAddCommand() *cobra.Command {
 			if exists && ignoreExisting {
 				return nil
 			}
-			if exists || !c.AddQueue(rule) {
+			if exists || !c.AddQueue(rule) { // AddQueue adds the rule, unless it overlaps with another one
 				return errors.New("there is such a rule already")
 			}
-			return s.confirm(t.SetBucketNotification(ctx, t.bucket, c), "Successfully added %s\n", args[0])
+			return s.printIfOK(t.SetBucketNotification(ctx, t.bucket, c), "Successfully added %s\n", args[0])
 		})
 	filter.addFlags(cmd.Flags())
 	cmd.Flags().BoolVarP(&ignoreExisting, "ignore-existing", "p", false, "succeed if there is such a rule")
@@ -141,7 +141,7 @@ func (s *session) newWatchCommand() *cobra.Command {
 			}
 			prefix := t.key + filter.prefix
 			for info := range t.ListenBucketNotification(ctx, t.bucket, prefix, filter.suffix, texts(events)) {
-				if info.Err != nil && ctx.Err() == nil {
+				if info.Err != nil && ctx.Err() == nil { // Ctrl-C is the normal end
 					return info.Err
 				}
 				for _, r := range info.Records {
@@ -186,7 +186,7 @@ func (s *session) newEventRemoveCommand() *cobra.Command {
 			if len(c.QueueConfigs) == before {
 				return fmt.Errorf("there is no rule for %s", args[0])
 			}
-			return s.confirm(t.SetBucketNotification(ctx, t.bucket, c), "Successfully removed %s\n", args[0])
+			return s.printIfOK(t.SetBucketNotification(ctx, t.bucket, c), "Successfully removed %s\n", args[0])
 		})
 	cmd.Flags().BoolVar(&force, "force", false, "remove all rules")
 	return cmd

@@ -69,21 +69,21 @@ func (q *filter) condition(now time.Time) (func(name string, e entry) bool, erro
 	if err := cmp.Or(olderErr, newerErr, largerErr, smallerErr); err != nil {
 		return nil, err
 	}
-	if _, err := path.Match(q.name, ""); err != nil {
+	if _, err := path.Match(q.name, ""); err != nil { // only tests the syntax of the pattern
 		return nil, fmt.Errorf("--name: %w", err)
 	}
 	expression, err := regexp.Compile(q.regex)
 	if err != nil {
 		return nil, fmt.Errorf("--regex: %w", err)
 	}
-	within := wildcards(q.path)
+	pathPattern := wildcards(q.path)
 	excluded := wildcards(q.exclude...)
 	return func(name string, e entry) bool {
 		matches, _ := path.Match(q.name, path.Base(name)) // the pattern is valid
 		switch {
 		case q.name != "" && !matches:
 			return false
-		case q.path != "" && !within.MatchString(name):
+		case q.path != "" && !pathPattern.MatchString(name):
 			return false
 		case len(q.exclude) > 0 && excluded.MatchString(name):
 			return false
@@ -119,7 +119,9 @@ func (s *session) newFindCommand() *cobra.Command {
 			return s.eachBucketOrAll(ctx, args, func(ctx context.Context, t target) error {
 				return t.each(ctx, minio.ListObjectsOptions{Recursive: true}, func(o minio.ObjectInfo) error {
 					name := t.alias + "/" + t.bucket + "/" + o.Key
-					// As in MinIO's client, patterns see the path below the argument, unless that ends with a slash.
+					// As in MinIO's client, the conditions see the path below the argument: a.jpg for "find
+					// store/photos". An argument with a slash at its end does not match here, so they then see the
+					// whole path.
 					below := name
 					for _, start := range args {
 						if rest, ok := strings.CutPrefix(name, start+"/"); ok {
@@ -127,6 +129,7 @@ func (s *session) newFindCommand() *cobra.Command {
 						}
 					}
 					switch {
+					// --ignore applies to the whole path and to the path below an argument.
 					case !wanted(below, entry{o.Size, o.LastModified}), matchesEitherPath(ignored, name, args):
 						return nil
 					case program != "":
@@ -164,7 +167,8 @@ func matchesEitherPath(pattern *regexp.Regexp, name string, folders []string) bo
 // otherPlaceholder matches what only MinIO's client replaces in --exec.
 var otherPlaceholder = regexp.MustCompile(`\{(size|time|url|version)\}`)
 
-// execute runs a command for an object. "mc" is this program.
+// execute runs the command of --exec for the object with this name. A command that begins with "mc" runs inside of this
+// process, with the same --config-dir and --insecure.
 func (s *session) execute(ctx context.Context, command, name string) error {
 	if strings.ContainsAny(command, `"'`) || otherPlaceholder.MatchString(command) {
 		return errors.New("--exec: quotes, {size}, {time}, {url} and {version} are not supported; {} needs no quotes")

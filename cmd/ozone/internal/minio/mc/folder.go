@@ -46,13 +46,14 @@ func (d disk) String() string { return d.dir }
 
 func (d disk) path(name string) string { return filepath.Join(d.dir, filepath.FromSlash(name)) }
 
-// list goes on after entries that it cannot follow, such as dangling links, and returns them as a skipped error.
+// list calls f for each regular file below the folder. It goes on after entries that it cannot follow, such as dangling
+// links, and returns them at the end, in an error of the type skipped.
 func (d disk) list(ctx context.Context, f func(string, entry) error) error {
 	top := d.dir + "/" // with the slash, a link to a folder is followed, and a file is an error
-	left := skipped{}
+	unlisted := skipped{}
 	err := filepath.WalkDir(top, func(path string, e fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) && path == top {
-			return nil // the target of a copy is created
+			return nil // a missing folder counts as empty, because a copy into it creates it
 		}
 		if err := cmp.Or(err, ctx.Err()); err != nil || e.IsDir() {
 			return err
@@ -62,18 +63,18 @@ func (d disk) list(ctx context.Context, f func(string, entry) error) error {
 			return err
 		}
 		name = filepath.ToSlash(name)
-		switch info, err := os.Stat(path); {
+		switch info, err := os.Stat(path); { // unlike WalkDir, Stat follows a link
 		case err != nil:
-			left[name] = err
+			unlisted[name] = err
 		case info.IsDir():
-			left[name] = errors.New("it is a symbolic link to a folder, which needs a command of its own")
+			unlisted[name] = errors.New("it is a symbolic link to a folder, which needs a command of its own")
 		case info.Mode().IsRegular():
 			return f(name, entry{info.Size(), info.ModTime()})
 		}
 		return nil
 	})
-	if err == nil && len(left) > 0 {
-		return left
+	if err == nil && len(unlisted) > 0 {
+		return unlisted
 	}
 	return err
 }
@@ -125,7 +126,8 @@ func (d disk) put(_ context.Context, name string, content io.Reader, _ int64, _ 
 	if err := os.MkdirAll(filepath.Dir(target), 0o777); err != nil {
 		return err
 	}
-	return cli.WriteFile(target, true, func(w io.Writer) error {
+	const overwrite = true
+	return cli.WriteFile(target, overwrite, func(w io.Writer) error {
 		_, err := io.Copy(w, content)
 		return err
 	})
@@ -172,6 +174,8 @@ func (b objects) list(ctx context.Context, f func(string, entry) error) error {
 	})
 }
 
+// get opens an object. It also returns the options that give a copy the same headers, metadata, encryption and tags,
+// and the size.
 func (b objects) get(ctx context.Context, name string) (io.ReadCloser, minio.PutObjectOptions, int64, error) {
 	var options minio.PutObjectOptions
 	o, err := b.download(ctx, b.key+name)
@@ -207,18 +211,18 @@ func encryptionOf(info minio.ObjectInfo) (sse encrypt.ServerSide, err error) {
 	return sse, err
 }
 
-// keepsEncryption reports whether a copy is encrypted like its source. Another store has other keys, and another
-// bucket may name its own encryption.
+// keepsEncryption reports whether the copy of the encrypted object from/name should ask for the same encryption. It
+// should not in another store, which has other keys, nor in another bucket that has a default encryption.
 func keepsEncryption(ctx context.Context, from, to folder, name string) bool {
 	b, remote := to.(objects)
-	if !remote || !oneStore(ctx, from, to, name) {
+	if !remote || !mayBeOneStore(ctx, from, to, name) {
 		return false
 	}
 	if a, _ := from.(objects); a.bucket == b.bucket {
 		return true
 	}
 	c, err := b.GetBucketEncryption(ctx, b.bucket)
-	return err != nil || len(c.Rules) == 0
+	return err != nil || len(c.Rules) == 0 // a bucket without a default answers with an error
 }
 
 func (b objects) put(ctx context.Context, name string, content io.Reader, size int64, o minio.PutObjectOptions) error {
@@ -257,8 +261,8 @@ func (s *session) split(p string) (folder, string, error) {
 	return objects{t}, name, nil
 }
 
-// whole returns everything at or below a path as a folder.
-func (s *session) whole(p string) (folder, error) {
+// folderAt takes all of a path for a folder, even without a slash at its end: store/photos/2026 is the folder 2026/.
+func (s *session) folderAt(p string) (folder, error) {
 	f, name, err := s.split(p)
 	if err != nil || name == "" {
 		return f, err
@@ -272,18 +276,19 @@ func (s *session) whole(p string) (folder, error) {
 
 // source returns a path as a folder to read from. It fails if a local folder does not exist.
 func (s *session) source(p string) (folder, error) {
-	f, err := s.whole(p)
+	f, err := s.folderAt(p)
 	if d, ok := f.(disk); ok && err == nil {
 		_, err = os.Stat(d.dir)
 	}
 	return f, err
 }
 
-// single returns the file or object that a path names. ok is false if it names a folder, even if an object has the
-// same name.
-func (s *session) single(ctx context.Context, p string) (e entry, ok bool, err error) {
+// statFile finds out whether a path names a single file or object, and returns its size and date if so. isFile is false
+// for a folder, even if an object has the same name.
+func (s *session) statFile(ctx context.Context, p string) (e entry, isFile bool, err error) {
 	f, name, err := s.split(p)
 	b, remote := f.(objects)
+	// split returns no name for a folder. b.key is empty for a whole bucket, and for any local path.
 	isBucketOrLocalFolder := b.key == "" && name == ""
 	if err != nil || isBucketOrLocalFolder {
 		return e, false, err
@@ -300,7 +305,7 @@ func (s *session) single(ctx context.Context, p string) (e entry, ok bool, err e
 		return e, false, first.Err // any key below the path makes it a folder
 	}
 	if name == "" {
-		// The path ends with a slash, but has nothing below it.
+		// The path ends with a slash, but has nothing below it. checkEmptySource returns the error for that.
 		return e, false, checkEmptySource(f)
 	}
 	info, err := b.StatObject(ctx, b.bucket, b.key+name, minio.StatObjectOptions{})

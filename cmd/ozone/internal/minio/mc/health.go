@@ -22,8 +22,8 @@ const (
 
 var errNotReady = errors.New("the store is not ready")
 
-// healthy sends a request to one of the health paths of a store and returns the time that it took.
-func (s *session) healthy(ctx context.Context, path, check string) (time.Duration, error) {
+// checkHealth sends a request to one of the health paths of a store and returns the time that it took.
+func (s *session) checkHealth(ctx context.Context, path, check string) (time.Duration, error) {
 	t, err := s.target(path)
 	if err != nil {
 		return 0, err
@@ -59,7 +59,7 @@ func (s *session) awaitHealthy(ctx context.Context, path, check string) error {
 	waiting, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	for {
-		_, err := s.healthy(ctx, path, check)
+		_, err := s.checkHealth(ctx, path, check)
 		if !starting(err) || !ticks.Sleep(waiting, startInterval) {
 			return err
 		}
@@ -111,7 +111,7 @@ func (s *session) newPingCommand() *cobra.Command {
 		func(ctx context.Context, args []string) error {
 			next := time.Tick(time.Second)
 			for i := 1; ; i++ {
-				took, err := s.healthy(ctx, args[0], "live")
+				took, err := s.checkHealth(ctx, args[0], "live")
 				if err == nil {
 					d := document{"counter": i, "alias": args[0], "time": took}
 					err = s.print(d, "%d: %s time=%s\n", i, args[0], took.Round(10*time.Microsecond))
@@ -119,7 +119,7 @@ func (s *session) newPingCommand() *cobra.Command {
 				if untilAlive && err == nil {
 					return nil
 				}
-				if i == count {
+				if i == count { // never without --count, which is 0 then; the last request decides the exit code
 					return err
 				}
 				if err != nil {

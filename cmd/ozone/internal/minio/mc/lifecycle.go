@@ -54,7 +54,7 @@ func (s *session) newRuleAddCommand() *cobra.Command {
 			rule.NoncurrentVersionExpiration.NewerNoncurrentVersions = newer
 			c.Rules = append(c.Rules, rule)
 			err = t.SetBucketLifecycle(ctx, t.bucket, c)
-			return s.confirm(err, "Lifecycle configuration rule added with ID `%s` to %s.\n", rule.ID, t)
+			return s.printIfOK(err, "Lifecycle configuration rule added with ID `%s` to %s.\n", rule.ID, t)
 		})
 	f := cmd.Flags()
 	f.IntVar(&days, "expire-days", 0, "`age` at which objects are deleted, in days")
@@ -114,6 +114,7 @@ func parseRules(in io.Reader) (*lifecycle.Configuration, error) {
 	}
 	for _, r := range c.Rules {
 		f := r.RuleFilter
+		// minio-go sends only one of these fields of a filter.
 		conditions := []bool{
 			!f.And.IsEmpty(), !f.Tag.IsEmpty(), f.Prefix != "", f.ObjectSizeLessThan > 0, f.ObjectSizeGreaterThan > 0,
 		}
@@ -142,12 +143,13 @@ func (s *session) newRuleListCommand() *cobra.Command {
 }
 
 // describeRule returns a line that says which objects a rule is about, and when it deletes them.
+// S3 has a single condition directly in the filter, and several under And, so both are read.
 func describeRule(r lifecycle.Rule) string {
 	f := r.RuleFilter
 	old := r.NoncurrentVersionExpiration
 	line := fmt.Sprintf("%s %s prefix=%q expire-days=%d noncurrent-expire-days=%d",
 		r.ID, r.Status, cmp.Or(f.And.Prefix, f.Prefix, r.Prefix), r.Expiration.Days, old.NoncurrentDays)
-	add := func(name string, value any) {
+	add := func(name string, value any) { // leaves out what the rule does not set
 		if text := fmt.Sprint(value); text != "0" && text != "false" {
 			line += " " + name + "=" + text
 		}

@@ -44,7 +44,7 @@ func (s *session) newListCommand() *cobra.Command {
 	f.BoolVar(&l.versions, "versions", false, "list all versions")
 	f.BoolVarP(&l.incomplete, "incomplete", "I", false, "list unfinished uploads")
 	f.BoolVar(&l.summarize, "summarize", false, "print the number and the size of the objects at the end")
-	return s.withRewind(cmd, 0)
+	return s.withRewind(cmd, forAllPaths)
 }
 
 // list prints the buckets, objects or unfinished uploads at one argument of "ls".
@@ -59,22 +59,24 @@ func (s *session) list(ctx context.Context, path string, l *listing) error {
 		}
 		return nil
 	}
-	return s.eachBucketOrAll(ctx, []string{path}, func(ctx context.Context, each target) error {
-		if !l.incomplete { // as in "rm", uploads are chosen by prefix
-			if each, err = each.asFolder(ctx, l.versions); err != nil {
+	return s.eachBucketOrAll(ctx, []string{path}, func(ctx context.Context, listed target) error {
+		// "ls store/photos/2026" lists the folder 2026/ if there is one. For uploads, as in "rm", the path stays a
+		// prefix.
+		if !l.incomplete {
+			if listed, err = listed.asFolder(ctx, l.versions); err != nil {
 				return err
 			}
 		}
 		// Names are shown relative to the listed folder. In a listing of a whole store, they begin with the bucket.
-		folder := each.key[:strings.LastIndexByte(each.key, '/')+1]
+		folder := listed.key[:strings.LastIndexByte(listed.key, '/')+1]
 		name := func(key string) string { return strings.TrimPrefix(key, folder) }
 		if t.bucket == "" {
-			name = func(key string) string { return each.bucket + "/" + key }
+			name = func(key string) string { return listed.bucket + "/" + key }
 		}
 		if l.incomplete {
-			return s.listUploads(ctx, each, name, l)
+			return s.listUploads(ctx, listed, name, l)
 		}
-		return s.listObjects(ctx, each, name, l)
+		return s.listObjects(ctx, listed, name, l)
 	})
 }
 
@@ -90,6 +92,8 @@ func (s *session) listBuckets(ctx context.Context, t target, l *listing) error {
 	return err
 }
 
+// listObjects prints the objects and folders at t, and adds the objects to the totals in l. name says how a key is
+// shown. A folder has no date, and gets the present time.
 func (s *session) listObjects(ctx context.Context, t target, name func(key string) string, l *listing) error {
 	options := minio.ListObjectsOptions{Recursive: l.recursive, WithVersions: l.versions}
 	return t.each(ctx, options, func(o minio.ObjectInfo) error {
@@ -112,8 +116,10 @@ func (s *session) listObjects(ctx context.Context, t target, name func(key strin
 	})
 }
 
+// listUploads prints the unfinished uploads below t, and adds them to the totals in l. name says how a key is shown.
 func (s *session) listUploads(ctx context.Context, t target, name func(key string) string, l *listing) error {
-	for u := range t.ListIncompleteUploads(ctx, t.bucket, t.key, true) {
+	const withSubfolders = true
+	for u := range t.ListIncompleteUploads(ctx, t.bucket, t.key, withSubfolders) {
 		if u.Err != nil {
 			return u.Err
 		}
@@ -131,7 +137,7 @@ func (s *session) listUploads(ctx context.Context, t target, name func(key strin
 
 // objectDocument returns an entry of a listing for --json.
 func objectDocument(name string, o minio.ObjectInfo) document {
-	if strings.HasSuffix(name, "/") && o.ETag == "" {
+	if strings.HasSuffix(name, "/") && o.ETag == "" { // a common prefix; an object named "a/" would have an ETag
 		return document{"type": "folder", "key": name, "size": 0}
 	}
 	d := document{
@@ -167,6 +173,7 @@ func (s *session) newTreeCommand() *cobra.Command {
 }
 
 // printTree prints what is in the folder t. Each line begins with indent.
+// Without files, it prints only folders. depth is the number of levels to print; a negative one has no limit.
 func (s *session) printTree(ctx context.Context, t target, indent string, files bool, depth int) error {
 	if depth == 0 {
 		return nil
@@ -215,7 +222,7 @@ func (s *session) newUsageCommand() *cobra.Command {
 	cmd := command("du ALIAS[/BUCKET[/FOLDER]]...", "Add up the sizes of objects",
 		func(ctx context.Context, args []string) error {
 			if recursive {
-				depth = -1
+				depth = -1 // no limit
 			}
 			return s.eachBucketOrAll(ctx, args, func(ctx context.Context, t target) error {
 				return s.printUsage(ctx, t, depth, versions)
@@ -243,7 +250,8 @@ func enclosingFolders(path, top string, depth int) []string {
 	return folders
 }
 
-// printUsage prints the usage of t and of the folders in it, which come first. A depth of 1 is t alone, -1 is all.
+// printUsage prints the size and the number of the objects in t and in its subfolders, each subfolder before its
+// parent. A depth of 1 prints t alone, and -1 all levels. With versions, older versions count too.
 func (s *session) printUsage(ctx context.Context, t target, depth int, versions bool) error {
 	t, err := t.asFolder(ctx, versions)
 	if err != nil {
@@ -253,8 +261,9 @@ func (s *session) printUsage(ctx context.Context, t target, depth int, versions 
 	folders := map[string]usage{top: {}}
 	all := minio.ListObjectsOptions{Recursive: true, WithVersions: versions}
 	err = t.each(ctx, all, func(o minio.ObjectInfo) error {
+		// A key without a slash, such as notes, stands for that object and for notes/, but not for notes-old.
 		if t.lacksSlash() && !strings.HasPrefix(o.Key+"/", t.key+"/") {
-			return nil // such as notes-old in the listing for notes
+			return nil
 		}
 		if o.IsDeleteMarker {
 			return nil

@@ -22,6 +22,7 @@ func (s *session) lockCommand(use, short string, f func(context.Context, target,
 		one := func(ctx context.Context, t target) error { return f(ctx, t, args[:last]) }
 		return s.eachBucket(ctx, args[last:], func(ctx context.Context, t target) error {
 			namesObjects := recursive || t.key != ""
+			// Only the commands of "retention" add the flag --default.
 			if cmd.Flags().Changed("default") && namesObjects {
 				return errors.New("--default is for a whole bucket; it takes neither a key nor --recursive")
 			}
@@ -37,7 +38,8 @@ func (s *session) lockCommand(use, short string, f func(context.Context, target,
 
 // changeEachObject is like eachObject, but fails if the prefix is ambiguous or matches nothing.
 func (t target) changeEachObject(ctx context.Context, f func(context.Context, target) error) error {
-	if err := t.checkUnambiguous(ctx, false); err != nil {
+	const withVersions = false
+	if err := t.checkUnambiguous(ctx, withVersions); err != nil {
 		return err
 	}
 	found := false
@@ -88,13 +90,14 @@ func (s *session) newRetentionCommand() *cobra.Command {
 				err = t.PutObjectRetention(ctx, t.bucket, t.key,
 					minio.PutObjectRetentionOptions{Mode: &mode, RetainUntilDate: &until, GovernanceBypass: bypass})
 			}
-			return s.confirm(err, "Object retention successfully set for `%s`.\n", t)
+			return s.printIfOK(err, "Object retention successfully set for `%s`.\n", t)
 		})
 	remove := s.lockCommand("clear ALIAS/BUCKET[/KEY]", "Remove the protection",
 		func(ctx context.Context, t target, _ []string) error {
 			if byDefault {
-				return t.SetObjectLockConfig(ctx, t.bucket, nil, nil, nil)
+				return t.SetObjectLockConfig(ctx, t.bucket, nil, nil, nil) // no mode and no period
 			}
+			// An empty retention removes the present one, which S3 allows only with the bypass.
 			return t.PutObjectRetention(ctx, t.bucket, t.key, minio.PutObjectRetentionOptions{GovernanceBypass: true})
 		})
 	info := s.lockCommand("info ALIAS/BUCKET[/KEY]", "Show the protection",
@@ -137,13 +140,14 @@ func (s *session) newLegalHoldCommand() *cobra.Command {
 	change := func(use, short, done string, status minio.LegalHoldStatus) *cobra.Command {
 		return s.lockCommand(use+" ALIAS/BUCKET/KEY", short, func(ctx context.Context, t target, _ []string) error {
 			err := t.PutObjectLegalHold(ctx, t.bucket, t.key, minio.PutObjectLegalHoldOptions{Status: &status})
-			return s.confirm(err, "Object legal hold successfully %s for `%s`.\n", done, t)
+			return s.printIfOK(err, "Object legal hold successfully %s for `%s`.\n", done, t)
 		})
 	}
 	info := s.lockCommand("info ALIAS/BUCKET/KEY", "Show whether objects are protected",
 		func(ctx context.Context, t target, _ []string) error {
 			status, err := t.GetObjectLegalHold(ctx, t.bucket, t.key, minio.GetObjectLegalHoldOptions{})
 			if minio.ToErrorResponse(err).Code == "NoSuchObjectLockConfiguration" {
+				// That is S3's answer for an object that has never had a legal hold.
 				status = new(minio.LegalHoldDisabled)
 				err = nil
 			}

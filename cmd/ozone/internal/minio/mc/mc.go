@@ -102,16 +102,16 @@ func flagError(cmd *cobra.Command, err error) error {
 			return fmt.Errorf("%s --%s: %s", cmd.CommandPath(), missing.GetSpecifiedName(), advice)
 		}
 	}
-	return fmt.Errorf("%s: %w; %s", cmd.CommandPath(), err, useTheirs(cmd))
+	return fmt.Errorf("%s: %w; %s", cmd.CommandPath(), err, adviceIfUnknown(cmd))
 }
 
-// useTheirs returns the advice for a command or a flag that this mc lacks.
-func useTheirs(cmd *cobra.Command) string {
+// adviceIfUnknown returns the advice for a command or a flag that this mc lacks.
+func adviceIfUnknown(cmd *cobra.Command) string {
 	return fmt.Sprintf("\"%s --help\" lists what this mc has; MinIO's own client works with this store too",
 		cmd.CommandPath())
 }
 
-// message returns the text of an error. Those of stores begin with their code.
+// message returns the text to print for an error. An error of S3 gets its code, and an ozerr.Error loses its own.
 func message(err error) string {
 	var response minio.ErrorResponse
 	var network *net.OpError
@@ -121,6 +121,7 @@ func message(err error) string {
 	case errors.As(err, &other):
 		return other.Message
 	case errors.As(err, &response) && response.Code != "":
+		// The code is inserted before the store's message, and the context around that, such as the path, stays.
 		return strings.Replace(err.Error(), response.Error(), response.Code+": "+response.Message, 1)
 	case errors.As(err, &untrusted):
 		return err.Error() + "; to trust the certificate, copy it to ~/.mc/certs/CAs"

@@ -35,11 +35,11 @@ func (s *session) newMirrorCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			to, err := s.whole(args[1])
+			to, err := s.folderAt(args[1])
 			if err != nil {
 				return err
 			}
-			if b, ok := to.(objects); ok && !m.dryRun {
+			if b, ok := to.(objects); ok && !m.dryRun { // the bucket of the target is created if it is missing
 				if err := b.create(ctx, region); err != nil {
 					return err
 				}
@@ -76,41 +76,45 @@ func (s *session) keepMirroring(ctx context.Context, from, to folder, m *mirrori
 		start := time.Now()
 		if err := s.mirror(ctx, from, to, m); err != nil && ctx.Err() == nil {
 			onlySkippedFiles := errors.As(err, new(skipped))
+			// Only the first round can end the command, and only if more than single files have failed.
 			if first && !onlySkippedFiles {
 				return err
 			}
 			fmt.Fprintln(s.errs, "mc: <ERROR>", message(err)) // the next attempt may succeed
 		}
-		pause := max(time.Second, 9*time.Since(start)) // nine tenths of the time
+		pause := max(time.Second, 9*time.Since(start)) // nine parts of rest for one part of work
 		if !ticks.Sleep(ctx, pause) {
 			return nil
 		}
 	}
 }
 
-// mirror copies the files that are wanted and missing in the target.
+// mirror copies the wanted files that the target lacks. With --overwrite, it also replaces outdated ones, and with
+// --remove, it deletes those that the source lacks. A file that fails does not stop the others.
 func (s *session) mirror(ctx context.Context, from, to folder, m *mirroring) error {
 	wanted, err := m.condition(time.Now())
 	if err != nil {
 		return err
 	}
 	// Each file of the source is taken out of this map, so that only the extra files of the target remain.
-	there, err := entries(ctx, to)
-	var blocked skipped // such as a dangling link, which a copy must not replace or follow
+	inTarget, err := entries(ctx, to)
+	// blocked has the names that the listing of the target has skipped, such as a dangling link. A copy must neither
+	// replace nor follow them.
+	var blocked skipped
 	if err != nil && !errors.As(err, &blocked) {
 		return err
 	}
-	differ := 0
-	found := 0
+	outdated := 0
+	sourceFiles := 0
 	files := localFiles{}
-	left, err := tryEach(ctx, from, func(name string, e entry) error {
-		found++
-		old, exists := there[nameIn(to, name)]
-		delete(there, nameIn(to, name))
+	failed, err := tryEach(ctx, from, func(name string, e entry) error {
+		sourceFiles++
+		old, exists := inTarget[nameIn(to, name)]
+		delete(inTarget, nameIn(to, name))
 		if !wanted(name, e) {
 			return nil
 		}
-		switch err := files.claim(to, name); {
+		switch err := files.claim(to, name); { // fails if two keys, such as a/b and a//b, would be one local file
 		case err != nil:
 			return err
 		case blocked[nameIn(to, name)] != nil:
@@ -118,11 +122,12 @@ func (s *session) mirror(ctx context.Context, from, to folder, m *mirroring) err
 		case exists && !m.isOutdated(old, e):
 			return nil
 		case exists && !m.overwrite:
-			differ++
+			outdated++
 			return nil
 		case m.dryRun:
 			return s.printf("Would copy `%s/%s`.\n", from, name)
 		case m.overwrite:
+			// Dates are compared in seconds, so the next run would miss another change within the same second.
 			awaitEndOfSecond(ctx, e.modified)
 		}
 		return s.copy(ctx, from, name, to, name, minio.PutObjectOptions{})
@@ -131,27 +136,28 @@ func (s *session) mirror(ctx context.Context, from, to folder, m *mirroring) err
 		return err
 	}
 	// The source may have files below a skipped name, so --remove must not delete their copies.
-	maps.DeleteFunc(there, func(name string, _ entry) bool { return left.cover(name) })
-	if found == 0 {
+	maps.DeleteFunc(inTarget, func(name string, _ entry) bool { return failed.cover(name) })
+	if sourceFiles == 0 {
 		if err := checkEmptySource(from); err != nil {
 			return err
 		}
 	}
 	if m.remove {
-		sourceIsInTarget := within(to, from, "") && !within(from, to, "")
+		// If each folder encloses the other, they have the same path.
+		sourceIsInTarget := encloses(to, from, "") && !encloses(from, to, "")
 		if sourceIsInTarget { // the files of the source itself are not extra ones
-			maps.DeleteFunc(there, func(name string, _ entry) bool {
-				return within(from, to, name) && oneStore(ctx, to, from, name)
+			maps.DeleteFunc(inTarget, func(name string, _ entry) bool {
+				return encloses(from, to, name) && mayBeOneStore(ctx, to, from, name)
 			})
 		}
-		if err := s.removeExtra(ctx, to, there, m); err != nil {
+		if err := s.removeExtra(ctx, to, inTarget, m); err != nil {
 			return err
 		}
 	}
-	if differ > 0 {
-		err = fmt.Errorf("%d files differ in the target; replace them with --overwrite", differ)
+	if outdated > 0 {
+		err = fmt.Errorf("%d files differ in the target; replace them with --overwrite", outdated)
 	}
-	return errors.Join(err, left.unlessExcluded(m.exclude...))
+	return errors.Join(err, failed.unlessExcluded(m.exclude...))
 }
 
 // tryEach calls f for each file of a folder, and returns those that the listing has skipped or for which f has failed.
@@ -169,6 +175,7 @@ func tryEach(ctx context.Context, from folder, f func(string, entry) error) (ski
 		failed[name] = err
 		return nil
 	})
+	// An error of the type skipped means that the listing is complete except for the names in it.
 	var unlisted skipped
 	if err != nil && !errors.As(err, &unlisted) {
 		return nil, err
@@ -212,14 +219,14 @@ func awaitEndOfSecond(ctx context.Context, changed time.Time) {
 	}
 }
 
-// checkEmptySource returns an error if a source without files does not exist. Its name may be misspelt, or it has
-// vanished during --watch, and --remove would delete everything.
+// checkEmptySource is called for a source without files, and returns an error if that source does not exist at all. Its
+// name may be misspelt, or it may have vanished during --watch, and --remove would then empty the target.
 func checkEmptySource(from folder) (err error) {
 	switch from := from.(type) {
 	case disk:
 		_, err = os.Stat(from.dir)
 	case objects:
-		if from.key != "" {
+		if from.key != "" { // a bucket can be empty, but a folder in it exists only through its objects
 			err = fmt.Errorf("there are no objects in %s", from)
 		}
 	}
@@ -238,6 +245,7 @@ func entries(ctx context.Context, f folder) (map[string]entry, error) {
 
 // removeExtra deletes the files that the source does not have, except excluded ones.
 func (s *session) removeExtra(ctx context.Context, to folder, extra map[string]entry, m *mirroring) error {
+	// Of the conditions, only --exclude applies here, and not the ages.
 	wanted, err := (&filter{exclude: m.exclude}).condition(time.Now())
 	if err != nil {
 		return err
@@ -276,19 +284,21 @@ func (s *session) newDiffCommand() *cobra.Command {
 		})
 }
 
+// diff prints the files that only the first folder has (<), that only the second has (>), or that differ in size (!).
 func (s *session) diff(ctx context.Context, first, second folder) error {
 	show := func(mark string, f folder, name string) error {
 		path := strings.TrimRight(f.String(), "/") + "/" + name
 		return s.print(document{"diff": mark, "path": path}, "%s %s\n", mark, path)
 	}
-	there, err := entries(ctx, second)
-	var left skipped
-	if err != nil && !errors.As(err, &left) {
+	// Each file of the first folder is taken out of this map, so that those of the second alone remain.
+	inSecond, err := entries(ctx, second)
+	var unlisted skipped // such as dangling links; they are reported at the end
+	if err != nil && !errors.As(err, &unlisted) {
 		return err
 	}
 	err = first.list(ctx, func(name string, e entry) error {
-		other, exists := there[name]
-		delete(there, name)
+		other, exists := inSecond[name]
+		delete(inSecond, name)
 		switch {
 		case !exists:
 			return show("<", first, name)
@@ -297,8 +307,8 @@ func (s *session) diff(ctx context.Context, first, second folder) error {
 		}
 		return nil
 	})
-	for _, name := range slices.Sorted(maps.Keys(there)) {
+	for _, name := range slices.Sorted(maps.Keys(inSecond)) {
 		err = errors.Join(err, show(">", second, name))
 	}
-	return errors.Join(err, left.unlessExcluded())
+	return errors.Join(err, unlisted.unlessExcluded())
 }

@@ -19,7 +19,7 @@ func (s *session) newMoveCommand() *cobra.Command {
 	cmd := command("mv SOURCE TARGET", "Copy a file or an object and delete the original",
 		func(ctx context.Context, args []string) error {
 			if recursive {
-				switch _, isFile, err := s.single(ctx, args[0]); {
+				switch _, isFile, err := s.statFile(ctx, args[0]); {
 				case err != nil:
 					return err
 				case !isFile:
@@ -33,11 +33,13 @@ func (s *session) newMoveCommand() *cobra.Command {
 			if name == "" {
 				return errors.New("it is a folder; move it with --recursive")
 			}
-			to, newName, err := s.destination(ctx, args[1], name, false)
+			const mustBeFolder = false
+			to, newName, err := s.destination(ctx, args[1], name, mustBeFolder)
 			if err != nil {
 				return err
 			}
-			if same(from, name, to, newName) && oneStore(ctx, from, to, name) { // the copy would be deleted
+			// A move onto itself would delete the only copy. Equal paths are harmless only in two different stores.
+			if same(from, name, to, newName) && mayBeOneStore(ctx, from, to, name) {
 				return errors.New("source and target are the same" + unlessTwoStores)
 			}
 			if err := s.copy(ctx, from, name, to, newName, minio.PutObjectOptions{}); err != nil {
@@ -53,7 +55,9 @@ func (s *session) newMoveCommand() *cobra.Command {
 func (s *session) moveFolder(ctx context.Context, source, to string) error {
 	all := func(string, entry) bool { return true }
 	return s.eachInFolder(ctx, source, to, all, func(from folder, name string, target folder, newName string) error {
-		if within(from, target, newName) && oneStore(ctx, from, target, name) { // the copy would be moved again
+		// A copy inside of the source folder would be listed and moved again. The paths alone do not prove that case,
+		// because two stores can have buckets with the same name.
+		if encloses(from, target, newName) && mayBeOneStore(ctx, from, target, name) {
 			return errors.New("the target is in the source" + unlessTwoStores)
 		}
 		if err := s.copy(ctx, from, name, target, newName, minio.PutObjectOptions{}); err != nil {
@@ -63,21 +67,21 @@ func (s *session) moveFolder(ctx context.Context, source, to string) error {
 	})
 }
 
-// within reports whether the path to/name is inside the folder "from". It assumes that two buckets are in the same
-// store, which oneStore checks.
-func within(from, to folder, name string) bool {
-	switch from := from.(type) {
+// encloses reports whether the folder outer contains the path dir/name. It assumes that two buckets are in the same
+// store, which mayBeOneStore checks.
+func encloses(outer, dir folder, name string) bool {
+	switch outer := outer.(type) {
 	case disk:
-		to, ok := to.(disk)
+		dir, ok := dir.(disk)
 		if !ok {
 			return false
 		}
-		inner, err := filepath.Rel(absolute(from.dir), absolute(to.path(name)))
+		inner, err := filepath.Rel(absolute(outer.dir), absolute(dir.path(name)))
 		return err == nil && filepath.IsLocal(inner)
 	case objects:
-		to, ok := to.(objects)
-		sameBucket := ok && from.bucket == to.bucket
-		return sameBucket && strings.HasPrefix(to.key+name, from.key)
+		dir, ok := dir.(objects)
+		sameBucket := ok && outer.bucket == dir.bucket
+		return sameBucket && strings.HasPrefix(dir.key+name, outer.key)
 	}
 	return false
 }
@@ -101,7 +105,8 @@ func absolute(p string) string {
 	}
 }
 
-// same reports whether two names are of the same file or object, if both are in one store.
+// same reports whether from/name and to/newName are the same file or object. It assumes that two buckets are in the
+// same store, which mayBeOneStore checks.
 func same(from folder, name string, to folder, newName string) bool {
 	switch from := from.(type) {
 	case disk:
@@ -123,10 +128,10 @@ func same(from folder, name string, to folder, newName string) bool {
 
 const unlessTwoStores = " (if these are two different stores, use cp and rm)"
 
-// oneStore reports whether two folders may be in one store. A store can have many addresses, and S3 has no name for
-// it. So the object with this name in f is looked up through both aliases. Only a missing or a different object proves
-// that there are two stores.
-func oneStore(ctx context.Context, f, other folder, name string) bool {
+// mayBeOneStore reports whether two folders, both local or both remote, may be in one store. Different addresses can
+// lead to the same store, and S3 has no id for a store. So the object f/name is looked up at both addresses. Only a
+// missing or a different object proves that there are two stores; after any other failure, the answer is true.
+func mayBeOneStore(ctx context.Context, f, other folder, name string) bool {
 	a, remote := f.(objects)
 	b, _ := other.(objects)
 	if !remote || address(a.EndpointURL()) == address(b.EndpointURL()) {

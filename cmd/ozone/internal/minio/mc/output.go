@@ -31,8 +31,8 @@ func (s *session) printf(format string, args ...any) error {
 	return s.print(document{"message": strings.TrimSpace(fmt.Sprintf(format, args...))}, format, args...)
 }
 
-// confirm is printf after a change whose result is err. It prints nothing if the change has failed.
-func (s *session) confirm(err error, format string, args ...any) error {
+// printIfOK is printf after a change whose result is err. It prints nothing if the change has failed.
+func (s *session) printIfOK(err error, format string, args ...any) error {
 	if err != nil {
 		return err
 	}

@@ -29,7 +29,7 @@ func (t target) asFolder(ctx context.Context, versions bool) (target, error) {
 		if isObject := err == nil; !isObject {
 			t.key += "/"
 		}
-		return t, unlessRefused(err)
+		return t, unlessRefused(err) // a status such as 404 or 403 is no error here
 	}
 	return t, ctx.Err()
 }
@@ -43,8 +43,9 @@ func unlessRefused(err error) error {
 	return err
 }
 
-// checkUnambiguous returns an error if the key names a folder, and is also the beginning of other names. MinIO's client
-// would change those objects too, although "ls" does not show them for the same path.
+// checkUnambiguous guards a recursive change. It returns an error if a key without a slash, such as logs, names the
+// folder logs/ and is also the beginning of another name, such as logs-old. MinIO's client would change logs-old too,
+// although "ls" does not show it for the same path. With versions, deleted objects count too.
 func (t target) checkUnambiguous(ctx context.Context, versions bool) error {
 	if !t.lacksSlash() {
 		return nil

@@ -25,7 +25,7 @@ func (s *session) setQuota(ctx context.Context, t target, size string) error {
 	}
 	_, err = a.send(ctx, http.MethodPut, "set-bucket-quota",
 		url.Values{"bucket": {t.bucket}}, api.NewQuota(bytes).JSON())
-	return s.confirm(err, "Successfully set bucket quota of %s on `%s`\n", humanize.IBytes(bytes), t.bucket)
+	return s.printIfOK(err, "Successfully set bucket quota of %s on `%s`\n", humanize.IBytes(bytes), t.bucket)
 }
 
 func (s *session) newQuotaCommand() *cobra.Command {
@@ -70,7 +70,7 @@ func (s *session) newBucketQuotaCommand() *cobra.Command {
 			if hasSize == remove { // both or neither
 				return errors.New("expected either --hard SIZE or --clear")
 			}
-			return s.setQuota(ctx, t, cmp.Or(size, "0"))
+			return s.setQuota(ctx, t, cmp.Or(size, "0")) // "0" removes the limit
 		})
 	cmd.Flags().StringVar(&size, "hard", "", "`limit`, such as 10GiB")
 	cmd.Flags().BoolVar(&remove, "clear", false, "remove the limit")

@@ -67,8 +67,8 @@ func (s *session) newRemoveCommand() *cobra.Command {
 }
 
 func (s *session) removeObject(ctx context.Context, t target, o *removal) error {
-	// S3 deletes a missing object without an error, so only HEAD tells. A version may be a delete marker, for which
-	// HEAD fails too.
+	// S3 deletes a missing object without an error, so StatObject has to find out whether it exists. Its failure is
+	// ignored with --force, and for a version, which may be a delete marker: StatObject fails for those too.
 	mustExist := !o.force && t.version == ""
 	_, err := t.StatObject(ctx, t.bucket, t.key, minio.StatObjectOptions{VersionID: t.version})
 	if err != nil && mustExist {
@@ -79,7 +79,7 @@ func (s *session) removeObject(ctx context.Context, t target, o *removal) error 
 	if err != nil {
 		return err
 	}
-	return s.removed(t, t.key, t.version)
+	return s.printRemoved(t, t.key, t.version)
 }
 
 // wouldRemove reports a deletion in a dry run.
@@ -87,8 +87,8 @@ func (s *session) wouldRemove(t target, key string) error {
 	return s.printf("Would remove `%s/%s/%s`.\n", t.alias, t.bucket, key)
 }
 
-// removed reports a deletion. version is "" unless it was that of a version.
-func (s *session) removed(t target, key, version string) error {
+// printRemoved reports a deletion. version is "" unless it was that of a version.
+func (s *session) printRemoved(t target, key, version string) error {
 	if version != "" {
 		version = " (versionId=" + version + ")"
 	}
@@ -102,12 +102,13 @@ func (s *session) removeAll(ctx context.Context, t target, o *removal, wanted fu
 			return err
 		}
 	}
-	var stopped error // why the listing has ended early; an iterator cannot return an error
+	// found lists the objects and yields those to delete. A dry run prints them instead, so nothing is deleted.
+	var listErr error // why the listing has ended early; an iterator cannot return an error
 	found := func(yield func(minio.ObjectInfo) bool) {
 		options := minio.ListObjectsOptions{Prefix: t.key, Recursive: true, WithVersions: o.versions || t.version != ""}
 		for v := range t.ListObjectsIter(ctx, t.bucket, options) {
 			if v.Err != nil {
-				stopped = v.Err
+				listErr = v.Err
 				return
 			}
 			if !o.recursive && v.Key != t.key { // the key itself sorts before all others with its prefix
@@ -117,7 +118,7 @@ func (s *session) removeAll(ctx context.Context, t target, o *removal, wanted fu
 				continue
 			}
 			if o.dryRun {
-				if stopped = s.wouldRemove(t, v.Key); stopped != nil {
+				if listErr = s.wouldRemove(t, v.Key); listErr != nil {
 					return
 				}
 			} else if !yield(v) {
@@ -133,18 +134,19 @@ func (s *session) removeAll(ctx context.Context, t target, o *removal, wanted fu
 	var failed []error
 	for r := range results {
 		if r.Err == nil {
-			r.Err = s.removed(t, r.ObjectName, r.ObjectVersionID)
+			r.Err = s.printRemoved(t, r.ObjectName, r.ObjectVersionID)
 		}
 		if r.Err != nil {
 			failed = append(failed, fmt.Errorf("%s: %w", r.ObjectName, r.Err))
 		}
 	}
-	return errors.Join(append(failed, cmp.Or(stopped, ctx.Err()))...)
+	return errors.Join(append(failed, cmp.Or(listErr, ctx.Err()))...)
 }
 
 // removeUploads aborts the uploads that are wanted: those of t or, if o is recursive, all below it.
 func (s *session) removeUploads(ctx context.Context, t target, o *removal, wanted func(string, entry) bool) error {
-	for u := range t.ListIncompleteUploads(ctx, t.bucket, t.key, true) {
+	const withSubfolders = true
+	for u := range t.ListIncompleteUploads(ctx, t.bucket, t.key, withSubfolders) {
 		var err error
 		switch {
 		case u.Err != nil:
@@ -159,7 +161,7 @@ func (s *session) removeUploads(ctx context.Context, t target, o *removal, wante
 			core := minio.Core{Client: t.Client}
 			err = core.AbortMultipartUpload(ctx, t.bucket, u.Key, u.UploadID)
 			if err == nil {
-				err = s.removed(t, u.Key, "")
+				err = s.printRemoved(t, u.Key, "")
 			}
 		}
 		if err != nil {
@@ -181,9 +183,11 @@ func (s *session) newUndoCommand() *cobra.Command {
 			if c, err := t.GetBucketVersioning(ctx, t.bucket); err != nil || c.Status == "" {
 				return errors.Join(err, errors.New(`the bucket keeps no versions, but "ozone undo" does not need them`))
 			}
+			// The listing has the versions of each key together, the newest first. So the first --last ones are
+			// deleted.
 			key := ""
 			undone := 0
-			return s.removeAll(ctx, t, &o, func(v minio.ObjectInfo) bool { // the newest version comes first
+			return s.removeAll(ctx, t, &o, func(v minio.ObjectInfo) bool {
 				if v.Key != key {
 					key = v.Key
 					undone = 0

@@ -11,6 +11,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 )
 
+// The values for the parameter targets of withRewind.
+const (
+	forAllPaths    = 0
+	exceptLastPath = 1
+)
+
 // withRewind adds --rewind, which reads from the history of a bucket, with or without versioning. It rewrites
 // ALIAS/BUCKET/KEY to ALIAS/BUCKET/.snapshot/TIME/KEY. targets is the number of arguments at the end that stay as they
 // are, because the command writes to them.

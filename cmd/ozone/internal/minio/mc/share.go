@@ -29,31 +29,32 @@ func (s *session) newShareCommand() *cobra.Command {
 
 // shareCommand returns a command that prints what share returns for each object.
 func (s *session) shareCommand(name, short string,
-	share func(ctx context.Context, t target, age time.Duration) (string, error)) *cobra.Command {
+	share func(ctx context.Context, t target, lifetime time.Duration) (string, error)) *cobra.Command {
 	var expire string
 	cmd := s.bucketCommand(name+" ALIAS/BUCKET/KEY...", short, func(ctx context.Context, t target) error {
-		age, err := conf.ParseDuration(expire)
+		lifetime, err := conf.ParseDuration(expire)
 		if err != nil {
 			return err
 		}
-		shared, err := share(ctx, t, age)
+		shared, err := share(ctx, t, lifetime)
 		if err != nil {
 			return err
 		}
 		object := t.EndpointURL().JoinPath(t.bucket, t.key).String()
-		d := document{"url": object, "share": shared, "timeLeft": age}
-		return s.print(d, "URL: %s\nExpire: %s\nShare: %s\n\n", object, age, shared)
+		d := document{"url": object, "share": shared, "timeLeft": lifetime}
+		return s.print(d, "URL: %s\nExpire: %s\nShare: %s\n\n", object, lifetime, shared)
 	})
 	cmd.Flags().StringVarP(&expire, "expire", "E", "168h", "`time` until they expire, such as 30m, 12h or 7d")
 	return cmd
 }
 
 // downloadURL returns a URL with which anyone can read an object.
-func downloadURL(ctx context.Context, t target, age time.Duration) (string, error) {
+func downloadURL(ctx context.Context, t target, lifetime time.Duration) (string, error) {
+	// Signing alone would succeed for a missing object too.
 	if _, err := t.StatObject(ctx, t.bucket, t.key, minio.StatObjectOptions{}); err != nil {
 		return "", err
 	}
-	link, err := t.PresignedGetObject(ctx, t.bucket, t.key, age, url.Values{})
+	link, err := t.PresignedGetObject(ctx, t.bucket, t.key, lifetime, url.Values{})
 	if err != nil {
 		return "", err
 	}
@@ -61,7 +62,7 @@ func downloadURL(ctx context.Context, t target, age time.Duration) (string, erro
 }
 
 // uploadCommand returns a command with which anyone can store an object, or any object below a prefix.
-func uploadCommand(ctx context.Context, t target, age time.Duration, isPrefix bool) (string, error) {
+func uploadCommand(ctx context.Context, t target, lifetime time.Duration, isPrefix bool) (string, error) {
 	form := minio.NewPostPolicy()
 	key := t.key
 	allowKey := form.SetKey
@@ -70,7 +71,7 @@ func uploadCommand(ctx context.Context, t target, age time.Duration, isPrefix bo
 		key += "<NAME>" // for the user to fill in
 		allowKey = form.SetKeyStartsWith
 	}
-	err := errors.Join(form.SetBucket(t.bucket), allowKey(t.key), form.SetExpires(time.Now().UTC().Add(age)))
+	err := errors.Join(form.SetBucket(t.bucket), allowKey(t.key), form.SetExpires(time.Now().UTC().Add(lifetime)))
 	if err != nil {
 		return "", err
 	}
@@ -83,5 +84,5 @@ func uploadCommand(ctx context.Context, t target, age time.Duration, isPrefix bo
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		curl += " -F " + cli.ShellQuote(name+"="+fields[name])
 	}
-	return curl + " -F file=@<FILE>", nil // the file is the last field
+	return curl + " -F file=@<FILE>", nil // S3 expects the file as the last field
 }

@@ -32,7 +32,7 @@ func (s *session) newStatCommand() *cobra.Command {
 			})
 		})
 	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "show all objects below the prefix")
-	return s.withRewind(s.withVersion(cmd), 0)
+	return s.withRewind(s.withVersion(cmd), forAllPaths)
 }
 
 func (s *session) statBucket(ctx context.Context, t target) error {
@@ -96,7 +96,7 @@ func (s *session) newCatCommand() *cobra.Command {
 			_, err = io.Copy(cli.Raw(s.out), o)
 			return errors.Join(err, o.Close())
 		})
-	return s.withRewind(s.withVersion(cmd), 0)
+	return s.withRewind(s.withVersion(cmd), forAllPaths)
 }
 
 func (s *session) newHeadCommand() *cobra.Command {
@@ -110,7 +110,7 @@ func (s *session) newHeadCommand() *cobra.Command {
 			return errors.Join(copyLines(cli.Raw(s.out), bufio.NewReader(o), lines), o.Close())
 		})
 	cmd.Flags().IntVarP(&lines, "lines", "n", 10, "`number` of lines")
-	return s.withRewind(s.withVersion(cmd), 0)
+	return s.withRewind(s.withVersion(cmd), forAllPaths)
 }
 
 // copyLines copies the first n lines, which may be longer than the buffer.

@@ -51,7 +51,7 @@ const retries = 5
 // target parses the path of something in a store.
 func (s *session) target(path string) (target, error) {
 	name, rest, _ := strings.Cut(path, "/")
-	a, err := s.known(name)
+	a, err := s.existingAlias(name)
 	if err != nil {
 		return target{}, err
 	}

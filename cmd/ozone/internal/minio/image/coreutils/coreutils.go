@@ -32,7 +32,7 @@ func Run(name string, args []string) (code int, ok bool) {
 		return 0, false
 	}
 	f := pflag.NewFlagSet(name, pflag.ContinueOnError)
-	run := define(f)
+	run := define(f) // the program adds its options to f
 	if f.HasFlags() {
 		args = withStandardOptions(name, args)
 	} else {
@@ -42,6 +42,7 @@ func Run(name string, args []string) (code int, ok bool) {
 	if err == nil {
 		err = run(f.Args())
 	}
+	// A program can return an exit code as its error, which needs no message. Without an error, code is 0.
 	if code, ok := errors.AsType[exitCode](err); ok || err == nil {
 		return int(code), true
 	}

@@ -23,6 +23,8 @@ const (
 	notFound = exitCode(127)
 )
 
+// env applies -u and the leading NAME=VALUE arguments to the environment. Then it replaces this process with the
+// program that follows, or prints the environment if there is none.
 func env(f *pflag.FlagSet) func([]string) error {
 	f.SetInterspersed(false) // options after the name of the program are its own
 	unset := f.StringArrayP("unset", "u", nil, "")
@@ -50,6 +52,7 @@ func env(f *pflag.FlagSet) func([]string) error {
 	}
 }
 
+// timeout runs "timeout DURATION PROGRAM...": it sends the program SIGTERM after that time. 0 means no limit.
 func timeout(*pflag.FlagSet) func([]string) error {
 	return func(args []string) error {
 		if len(args) < 2 {
@@ -102,6 +105,7 @@ func parseDuration(s string) (time.Duration, error) {
 	if !isWellFormed || n < 0 {
 		return 0, fmt.Errorf("invalid time interval %q", s)
 	}
+	// The limit keeps "infinity" from overflowing a Duration.
 	return time.Duration(min(n*unit, forever.Seconds()) * float64(time.Second)), nil
 }
 
@@ -120,6 +124,7 @@ func id(f *pflag.FlagSet) func([]string) error {
 	})
 }
 
+// chown runs "chown [-R] USER[:GROUP] PATH...". It knows no names but root. With -R, it does not follow links.
 func chown(f *pflag.FlagSet) func([]string) error {
 	recursive := f.BoolP("recursive", "R", false, "")
 	return func(args []string) error {

@@ -54,6 +54,7 @@ func withArchive(name string, standard *os.File, open func(string) (*os.File, er
 	return errors.Join(use(file), file.Close())
 }
 
+// pack writes an archive of the paths, which are relative to dir. As in GNU tar, names lose their leading slashes.
 func pack(to io.Writer, dir string, paths []string) error {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -66,9 +67,11 @@ func pack(to io.Writer, dir string, paths []string) error {
 	return tarutil.CreateTar(to, paths, &tarutil.Opts{ChangeDirectory: dir, Filters: []tarutil.Filter{makeRelative}})
 }
 
+// unpack extracts an archive into dir. It fails at an entry that would lie outside of dir.
 func unpack(from io.Reader, dir string) error {
 	dir = cmp.Or(dir, ".")
-	// A filter cannot return an error, but only skip the entry.
+	// tarutil calls the filter createParent before it extracts an entry. A filter can only skip the entry, so it leaves
+	// its error here, and skips all later entries too.
 	var failure error
 	createParent := func(h *tar.Header) bool { // an archive need not have entries for its folders
 		if !filepath.IsLocal(h.Name) {

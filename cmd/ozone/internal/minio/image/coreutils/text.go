@@ -67,6 +67,7 @@ func head(f *pflag.FlagSet) func([]string) error {
 	})
 }
 
+// tail prints the last lines of its input. With -f and a file, it then keeps printing what is appended.
 func tail(f *pflag.FlagSet) func([]string) error {
 	count := f.StringP("lines", "n", "10", "")
 	follow := f.BoolP("follow", "f", false, "")
@@ -94,6 +95,7 @@ func tail(f *pflag.FlagSet) func([]string) error {
 	})
 }
 
+// cut prints the selected fields (-f) or characters (-c) of each line.
 func cut(f *pflag.FlagSet) func([]string) error {
 	delimiter := f.StringP("delimiter", "d", "\t", "")
 	fields := f.StringP("fields", "f", "", "")
@@ -118,7 +120,8 @@ func cut(f *pflag.FlagSet) func([]string) error {
 	})
 }
 
-// parseRanges parses a list such as 1,3-4,7- and returns the test for it.
+// parseRanges parses a list such as 1,3-4,7- and returns a function that reports whether a number is in it. A range
+// without a start begins at 1, and one without an end has no limit.
 func parseRanges(list string) (selected func(n int) bool, err error) {
 	var ranges [][2]int
 	for item := range strings.SplitSeq(list, ",") {
@@ -137,6 +140,7 @@ func parseRanges(list string) (selected func(n int) bool, err error) {
 	}, err
 }
 
+// sortLines implements sort. With -n, it compares the numbers at the start of the lines.
 func sortLines(f *pflag.FlagSet) func([]string) error {
 	numeric := f.BoolP("numeric-sort", "n", false, "")
 	reverse := f.BoolP("reverse", "r", false, "")
@@ -156,6 +160,7 @@ func sortLines(f *pflag.FlagSet) func([]string) error {
 			slices.SortStableFunc(lines, compare)
 			lines = slices.CompactFunc(lines, func(a, b string) bool { return compare(a, b) == 0 })
 		}
+		// Lines with the same number are ordered by their text.
 		slices.SortFunc(lines, func(a, b string) int { return cmp.Or(compare(a, b), strings.Compare(a, b)) })
 		if *reverse {
 			slices.Reverse(lines)
@@ -184,7 +189,7 @@ func tee(f *pflag.FlagSet) func([]string) error {
 	}
 }
 
-// wc has only the forms with one number, which scripts use.
+// wc counts lines (-l), words (-w) or bytes (-c). It needs exactly one of these options, as scripts use it.
 func wc(f *pflag.FlagSet) func([]string) error {
 	lines := f.BoolP("lines", "l", false, "")
 	words := f.BoolP("words", "w", false, "")
@@ -205,6 +210,8 @@ func wc(f *pflag.FlagSet) func([]string) error {
 	})
 }
 
+// tr replaces each byte of the first set with the byte at the same position in the second set, or with -d deletes it.
+// -c takes all bytes that are not in the first set. -s reduces each run of a byte of the last set to one byte.
 func tr(f *pflag.FlagSet) func([]string) error {
 	deletes := f.BoolP("delete", "d", false, "")
 	others := f.BoolP("complement", "c", false, "")
@@ -223,12 +230,12 @@ func tr(f *pflag.FlagSet) func([]string) error {
 		if *others {
 			from = matching(func(c byte) bool { return !slices.Contains(expandSet(sets[0]), c) })
 		}
-		if len(sets) == 1 {
+		if len(sets) == 1 { // nothing is replaced, and -s uses the first set after -c
 			to = from
 		}
 		in := bufio.NewReader(os.Stdin)
 		out := bufio.NewWriter(os.Stdout)
-		last := -1
+		last := -1 // the previous byte of the output; none yet
 		for c, err := in.ReadByte(); err == nil; c, err = in.ReadByte() {
 			if i := bytes.LastIndexByte(from, c); i >= 0 && *deletes {
 				continue
@@ -254,6 +261,7 @@ func expandSet(set string) (all []byte) {
 		class, err := regexp.Compile("[" + item + "]") // regexp has the same classes, as [[:upper:]]
 		isClass := strings.HasPrefix(item, "[:") && err == nil
 		isRange := len(item) == len("a-z") && item[1] == '-'
+		// matching returns those of all 256 bytes that pass the test.
 		if isClass {
 			all = append(all, matching(func(c byte) bool { return class.Match([]byte{c}) })...)
 		} else if isRange {

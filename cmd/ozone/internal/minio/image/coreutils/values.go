@@ -16,7 +16,7 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// prints returns a program that prints one line, and needs from least to most arguments.
+// prints returns a program that prints the result of line. least and most limit the number of its arguments.
 func prints(least, most int, line func(args []string) (string, error)) func([]string) error {
 	return func(args []string) error {
 		if len(args) > 0 && args[0] == "--" {
@@ -44,6 +44,8 @@ func basename(*pflag.FlagSet) func([]string) error {
 	})
 }
 
+// dirname prints its argument without the last part. Unlike path.Dir, it ignores slashes at the end, and does not clean
+// the rest.
 func dirname(*pflag.FlagSet) func([]string) error {
 	return prints(1, 1, func(args []string) (string, error) {
 		dir, _ := path.Split(strings.TrimRight(args[0], "/"))
@@ -87,6 +89,8 @@ func resolve(name string) (string, error) {
 	return path.Join(dir, last), err
 }
 
+// date prints the present time, in the format of its optional argument, such as +%Y-%m-%d. Each placeholder is
+// translated to Go's layout, and an unknown one is an error.
 func date(f *pflag.FlagSet) func([]string) error {
 	utc := f.BoolP("utc", "u", false, "")
 	return prints(0, 1, func(args []string) (_ string, err error) {
@@ -118,12 +122,14 @@ func date(f *pflag.FlagSet) func([]string) error {
 	})
 }
 
-// expr has only the operators for whole numbers, which the shell evaluates in the same way.
+// expr prints the value of an expression such as "1 + 2". It has only the operators for whole numbers, so that it can
+// leave the evaluation to the shell's arithmetic.
 func expr(*pflag.FlagSet) func([]string) error {
-	return prints(1, 1000, func(args []string) (string, error) {
+	const maxArguments = 1000
+	return prints(1, maxArguments, func(args []string) (string, error) {
 		for i, arg := range args {
 			if n, err := strconv.Atoi(arg); err == nil {
-				args[i] = strconv.Itoa(n) // 010 is not octal
+				args[i] = strconv.Itoa(n) // drops leading zeros: expr reads 010 as ten, but the shell as octal
 			} else if arg == "=" {
 				args[i] = "=="
 			} else if !regexp.MustCompile(`^([-+*/%()<>]|[<>!=]=)$`).MatchString(arg) {
@@ -142,6 +148,7 @@ func expr(*pflag.FlagSet) func([]string) error {
 	})
 }
 
+// seq runs "seq [FIRST [STEP]] LAST" for whole numbers. FIRST and STEP are 1 by default.
 func seq(*pflag.FlagSet) func([]string) error {
 	return func(args []string) (err error) {
 		var first, step, last int
@@ -151,11 +158,13 @@ func seq(*pflag.FlagSet) func([]string) error {
 		case 2:
 			args = []string{args[0], "1", args[1]}
 		}
+		// The newlines make Sscanf fail if anything follows the third number.
 		_, err = fmt.Sscanf(strings.Join(args, " ")+"\n", "%d %d %d\n", &first, &step, &last)
 		if err != nil || step == 0 {
 			return errUsage
 		}
-		isBeyondLast := func(n int) bool { return (last-n)*step < 0 } // step may be negative
+		// step may be negative. n has passed last when the remaining distance and step have opposite signs.
+		isBeyondLast := func(n int) bool { return (last-n)*step < 0 }
 		for n := first; err == nil && !isBeyondLast(n); n += step {
 			_, err = fmt.Println(n)
 		}

@@ -128,12 +128,13 @@ func (o *options) getOnce(ctx context.Context, url string, out io.Writer) (retry
 	if err != nil {
 		code := codeOf(err)
 		if o.writeOut != "" {
-			o.writeStatus(out, 0)
+			o.writeStatus(out, 0) // --write-out is printed even without a response, with the status 0
 		}
 		retriesRefusal := code == exitUnreachable && o.retryRefused
 		return code == exitTimeout || retriesRefusal, failure{code, err}
 	}
 	defer func() { _ = resp.Body.Close() }()
+	// Only with --fail is an HTTP error a failure. Otherwise its body is printed like any other.
 	if o.fail && resp.StatusCode >= http.StatusBadRequest {
 		o.writeStatus(out, resp.StatusCode)
 		asksForRetry := resp.StatusCode == http.StatusTooManyRequests || resp.StatusCode == http.StatusRequestTimeout
@@ -160,6 +161,7 @@ func (o *options) request(ctx context.Context, url string) (*http.Request, error
 	case o.data != "":
 		method = http.MethodPost
 	}
+	// An empty method means GET.
 	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(o.data))
 	if err != nil {
 		return nil, err
@@ -172,7 +174,7 @@ func (o *options) request(ctx context.Context, url string) (*http.Request, error
 		name, value, _ := strings.Cut(h, ":")
 		value = strings.TrimSpace(value)
 		if strings.EqualFold(name, "Host") {
-			req.Host = value
+			req.Host = value // net/http ignores a Host among the headers
 		} else {
 			req.Header.Set(name, value)
 		}
@@ -190,7 +192,7 @@ func (o *options) client() *http.Client {
 		TLSClientConfig:   &tls.Config{InsecureSkipVerify: o.insecure}, //nolint:gosec // the user asks for it
 		DisableKeepAlives: true,
 	}}
-	if !o.location {
+	if !o.location { // only --location follows redirects
 		c.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	}
 	return c
@@ -223,7 +225,7 @@ func (o *options) write(resp *http.Response, out io.Writer) error {
 	}
 	if o.head || o.include {
 		fmt.Fprintf(out, "%s %s\r\n", resp.Proto, resp.Status)
-		_ = resp.Header.Write(out) // the body is written next, with its errors
+		_ = resp.Header.Write(out) // if out is broken, the copy of the body below reports it
 		fmt.Fprint(out, "\r\n")
 	}
 	if _, err := io.Copy(out, resp.Body); err != nil {

@@ -32,8 +32,9 @@ func open(ctx context.Context, path string, flag int, mode os.FileMode) (io.Read
 // traps holds the command that "trap" has set for the signals that stop a container.
 type traps struct{ onStop atomic.Pointer[string] }
 
-// call rewrites "trap COMMAND SIGNAL...", because the library knows only EXIT and ERR. It removes the signals that stop
-// a container, and keeps their command in t.onStop. Other commands stay as they are.
+// call is the interpreter's hook before each command, and returns the command to run. The interpreter can trap only
+// EXIT and ERR. So call takes the signals that stop a container out of "trap COMMAND SIGNAL...", and keeps COMMAND in
+// t.onStop. Other commands stay as they are.
 func (t *traps) call(_ context.Context, args []string) ([]string, error) {
 	if args[0] != "trap" || len(args) < 3 {
 		return args, nil

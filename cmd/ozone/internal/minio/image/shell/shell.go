@@ -82,7 +82,8 @@ func isOption(arg string) bool {
 	return hasSign && len(arg) > 1
 }
 
-// parse separates the options from the rest. command: one of them is -c.
+// parse splits the arguments of sh into the options for the interpreter and the rest. command reports whether -c was
+// given, which makes the first of the rest the script.
 func parse(args []string) (options []string, command bool, rest []string) {
 	for len(args) > 0 && isOption(args[0]) {
 		option := args[0]
@@ -93,7 +94,7 @@ func parse(args []string) (options []string, command bool, rest []string) {
 		command = command || strings.Contains(option, "c")
 		// Main handles -c, and a login (-l) or interactive (-i) shell is nothing special here: -lec becomes -e.
 		option = strings.NewReplacer("c", "", "l", "", "i", "").Replace(option)
-		if option == "-" || option == "+" {
+		if option == "-" || option == "+" { // no letter is left
 			continue
 		}
 		options = append(options, option)
@@ -105,7 +106,8 @@ func parse(args []string) (options []string, command bool, rest []string) {
 	return options, command, args
 }
 
-// run runs a script with options and parameters, as "set" has them.
+// run runs a script and returns its exit code. name becomes $0. params has the form of the arguments of "set": options,
+// "--", and the values of $1, $2 and so on.
 func run(ctx context.Context, script io.Reader, name string, params []string) int {
 	program, err := syntax.NewParser().Parse(script, name)
 	if err != nil {
@@ -113,7 +115,7 @@ func run(ctx context.Context, script io.Reader, name string, params []string) in
 		return exitUsage
 	}
 	keepName(program)
-	var t traps
+	var t traps // t.call sees each command, and keeps that of "trap COMMAND TERM" in t.onStop
 	runner, err := newRunner(interp.Params(params...), interp.CallHandler(t.call))
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "sh:", err)
@@ -153,6 +155,7 @@ func execute(ctx context.Context, args []string) error {
 	return coreutils.ExecHandler(programs)(ctx, args)
 }
 
+// exitCode returns the exit code for the result of a script. An error of the interpreter itself is also printed.
 func exitCode(ctx context.Context, err error) int {
 	var status interp.ExitStatus
 	switch {
