@@ -24,13 +24,14 @@ For every new shell:
 		RunE: func(cmd *cobra.Command, args []string) error {
 			root := cmd.Root()
 			out := cmd.OutOrStdout()
+			const withDescriptions = true
 			switch args[0] {
 			case "bash":
-				return root.GenBashCompletionV2(out, true)
+				return root.GenBashCompletionV2(out, withDescriptions)
 			case "zsh":
 				return root.GenZshCompletion(out)
 			case "fish":
-				return root.GenFishCompletion(out, true)
+				return root.GenFishCompletion(out, withDescriptions)
 			}
 			return cli.Usagef("no completion for %q; use bash, zsh or fish", args[0])
 		},

@@ -38,7 +38,8 @@ in the directory of ozone, with the flags that follow.
 					"There is nothing to do: the metadata server creates its metadata when it first starts.")
 				return err
 			}
-			// An om always upgrades its metadata, and joins the group that is configured.
+			// Ozone's flags --upgrade and --bootstrap are dropped: an om here always upgrades its metadata, and joins
+			// the group that is configured.
 			args = slices.DeleteFunc(args, func(a string) bool { return a == "--upgrade" || a == "--bootstrap" })
 			program, err := serverProgram(name)
 			if err != nil {

@@ -12,7 +12,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
 )
 
-// newShellCommand returns "ozone sh" with the flag --execute, which needs a new tree of commands for each line.
+// newShellCommand returns "ozone sh" with the flag --execute. The flag is added here and not in the package sh, because
+// each line runs in a new root command, which only this package can build.
 func newShellCommand(s *cli.Session) *cobra.Command {
 	cmd := sh.NewCommand(s)
 	lines := cmd.Flags().StringArray("execute", nil,
@@ -36,7 +37,9 @@ func executeLines(ctx context.Context, outer *cli.Session, lines []string) error
 		}
 		s := &cli.Session{Environment: outer.Environment}
 		root := newRootCommand(s)
-		*s = *outer // only now, because defining the flags resets their values
+		// newRootCommand has bound the global flags to s, and reset them to their defaults. So their values are copied
+		// from outer only afterwards.
+		*s = *outer
 		if code := execute(ctx, s, root, words); code != daemon.ExitOK {
 			return cli.ExitCode(code)
 		}

@@ -42,7 +42,7 @@ func toMarkdown(cmd *cobra.Command) {
 	lines := strings.Split(cmd.Long, "\n")
 	for i, line := range lines {
 		if strings.HasPrefix(line, "  ") {
-			lines[i] = "  " + line
+			lines[i] = "  " + line // a code block needs four spaces
 		} else {
 			lines[i] = strings.ReplaceAll(line, "<", `\<`)
 		}

@@ -103,7 +103,7 @@ func flagError(cmd *cobra.Command, err error) error {
 	if missing, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		if use := insteadOfFlags()[missing.GetSpecifiedName()]; use != "" {
 			flag := "--" + missing.GetSpecifiedName()
-			if missing.GetSpecifiedShortnames() != "" {
+			if missing.GetSpecifiedShortnames() != "" { // the user has typed a short flag, such as -k
 				flag = "-" + missing.GetSpecifiedName()
 			}
 			return ozerr.New(ozerr.NotSupported, "%s %s: %s", cmd.CommandPath(), flag, use)

@@ -20,10 +20,10 @@ import (
 // Main runs a command line and returns its exit code. The first SIGINT or
 // SIGTERM ends the command in order, a second one kills the process.
 func Main(args []string) int {
-	daemon.SpareProcs() // for "local run"
+	daemon.SpareProcs() // raises GOMAXPROCS for the servers that "local run" starts in this process
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	// Signals within the first second count as one: timeout(1) sends its signal to the
-	// process and again to the process group.
+	// After stop, a signal kills the process. stop is called only a second after the first signal, because timeout(1)
+	// sends its signal twice: to the process, and again to the process group.
 	context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, stop) })
 	code := run(ctx, cli.SystemEnvironment(), args)
 	stop()
@@ -46,8 +46,8 @@ func execute(ctx context.Context, s *cli.Session, root *cobra.Command, args []st
 	return cli.Report(s.Err, cmd, err, s.Verbose)
 }
 
-// longFlags accepts Ozone's long flags with one dash, as in "getconf -confKey KEY" and
-// "admin om decommission -nodeid ID", and those of getconf without a dash.
+// longFlags rewrites Ozone's long flags to the form with two dashes, which cobra needs. Ozone writes them with one
+// dash, as in "admin om decommission -nodeid ID", and directly after getconf also without any: "getconf confKey KEY".
 func longFlags(args []string) []string {
 	args = slices.Clone(args)
 	commandOfFlag := map[string]string{
@@ -61,10 +61,10 @@ func longFlags(args []string) []string {
 			name = "-" + name
 		}
 		command, known := commandOfFlag[name]
-		if !known || !slices.Contains(args[:i], command) {
+		if !known || !slices.Contains(args[:i], command) { // in other commands, the word is not this flag
 			continue
 		}
-		args[i] = "-" + name // cobra needs two dashes
+		args[i] = "-" + name // name has the other dash
 		if hasValue {
 			args[i] += "=" + value
 		}
