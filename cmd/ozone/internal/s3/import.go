@@ -72,6 +72,7 @@ func newImportCommand(s *cli.Session) *cobra.Command {
 				}
 				o.Accept = strings.FieldsFunc(string(lines), func(r rune) bool { return r == '\n' || r == '\r' })
 			}
+			// --from names either a zip file, whose content is then in zipped, or a store.
 			zipped, err := exportedFile(o.From.URL)
 			switch {
 			case err != nil:

@@ -79,7 +79,8 @@ func (r *importReport) difference(d s3import.Difference) {
 	fmt.Fprintln(r.out, d)
 }
 
-// close prints the summary, unless the import ended with err before it had begun to compare objects.
+// close ends the status line, and prints the summary and the warnings. err is the result of the import. An import that
+// has failed before it copied or compared any object gets no summary.
 func (r *importReport) close(err error, dryRun bool) {
 	r.stop()
 	r.clear()
@@ -102,16 +103,15 @@ func (r *importReport) close(err error, dryRun bool) {
 	}
 }
 
-// importStatus describes a running import: what is here of what the source has, the rate, and the
-// time that the rest will take.
+// importStatus describes a running import: how much of the source has arrived, the rate, and the remaining time.
 func importStatus(p *s3import.Progress, elapsed time.Duration) string {
 	copied := p.Copied.Load()
 	copiedBytes := p.CopiedBytes.Load()
-	done := copied + p.Present.Load()
+	done := copied + p.Present.Load() // present objects were here already, and needed no copy
 	doneBytes := copiedBytes + p.PresentBytes.Load()
 	total := p.Total.Load()
 	totalBytes := p.TotalBytes.Load()
-	counted := p.Counted.Load()
+	counted := p.Counted.Load() // whether the totals are complete
 	rate := fmt.Sprintf("%s/s", bytesText(perSecond(copiedBytes, elapsed)))
 	if p.Checking.Load() {
 		return fmt.Sprintf("%s objects, %s, checking them", humanize.Comma(done), bytesText(doneBytes))

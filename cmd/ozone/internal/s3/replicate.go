@@ -76,16 +76,17 @@ OZONE_TARGET_SECRET_KEY.
 
   ozone replicate add photos https://KEY:SECRET@site2.example.com/photos`,
 		RunE: s.OnURI(cli.ParseS3Bucket, func(ctx context.Context, uri cli.URI, c cli.Cluster, args []string) error {
-			a, err := parseTarget(args[0])
+			address, err := parseTarget(args[0])
 			if err != nil {
 				return err
 			}
-			a.Region = region
-			if a.AccessKey == "" {
-				a.AccessKey = s.Variable("OZONE_TARGET_ACCESS_KEY")
-				a.Secret = s.Variable("OZONE_TARGET_SECRET_KEY")
+			address.Region = region
+			if address.AccessKey == "" {
+				address.AccessKey = s.Variable("OZONE_TARGET_ACCESS_KEY")
+				address.Secret = s.Variable("OZONE_TARGET_SECRET_KEY")
 			}
-			t, err := replication.Register(ctx, c, uri.BucketRef(), 0, a)
+			const noTargetID = 0
+			t, err := replication.Register(ctx, c, uri.BucketRef(), noTargetID, address)
 			if err == nil && !noRule {
 				err = replication.AddRule(ctx, c, t, o)
 			}
@@ -103,21 +104,21 @@ OZONE_TARGET_SECRET_KEY.
 }
 
 // parseTarget parses https://KEY:SECRET@host/bucket. The secret may have any characters, and is not escaped.
-func parseTarget(text string) (a client.TargetAddress, err error) {
+func parseTarget(text string) (address client.TargetAddress, err error) {
 	scheme, rest, _ := strings.Cut(text, "://")
 	if at := strings.LastIndex(rest, "@"); at >= 0 {
-		a.AccessKey, a.Secret, _ = strings.Cut(rest[:at], ":")
+		address.AccessKey, address.Secret, _ = strings.Cut(rest[:at], ":")
 		rest = rest[at+1:]
 	}
 	u, err := url.Parse(scheme + "://" + rest)
 	if err == nil {
-		a.URL = u.Scheme + "://" + u.Host
-		a.Bucket = strings.Trim(u.Path, "/")
+		address.URL = u.Scheme + "://" + u.Host
+		address.Bucket = strings.Trim(u.Path, "/")
 	}
-	if a.Bucket == "" || strings.Contains(a.Bucket, "/") {
-		return a, cli.Usagef("a target has the form https://KEY:SECRET@host/bucket")
+	if address.Bucket == "" || strings.Contains(address.Bucket, "/") { // an invalid URL leaves Bucket empty
+		return address, cli.Usagef("a target has the form https://KEY:SECRET@host/bucket")
 	}
-	return a, nil
+	return address, nil
 }
 
 // eachTarget returns a command that calls f for the target in its arguments, or for all targets of the bucket.
@@ -151,8 +152,10 @@ func eachTarget(f func(context.Context, cli.Cluster, client.Target) error,
 	}
 }
 
+// printBacklog prints the changes that have failed at a target, and those that wait for it.
 func printBacklog(ctx context.Context, s *cli.Session, c cli.Cluster, t client.Target) error {
-	for row, err := range replication.Backlog(ctx, c, t, true) {
+	const withWaiting = true
+	for row, err := range replication.Backlog(ctx, c, t, withWaiting) {
 		if err == nil {
 			err = s.Printf("%s/%s  %s  %q %s  %s\n", t.URL, t.Bucket, row.Time.Format(time.DateTime), row.Key,
 				row.VersionID, cmp.Or(row.Error, "waiting"))
@@ -164,7 +167,8 @@ func printBacklog(ctx context.Context, s *cli.Session, c cli.Cluster, t client.T
 	return nil
 }
 
-// workOfTarget chooses the resync of a target, or else what the status says about the changes that wait for it.
+// workOfTarget chooses what the progress bar shows for a target: its running resync, which is in status.Work, or else
+// the summary of its replication job, if changes wait.
 func workOfTarget(t client.Target) cli.WorkChoice {
 	return func(status client.ClusterStatus) *client.Work {
 		for _, w := range status.Work {
@@ -186,29 +190,32 @@ func workOfTarget(t client.Target) cli.WorkChoice {
 const differencePatience = 15 * time.Second
 
 // awaitTarget waits until no change waits for a target, and then compares the target with its source.
+// Clients may write meanwhile, so a difference counts only if it lasts for the time patience.
 func awaitTarget(ctx context.Context, c cli.Cluster, t client.Target, trusted *x509.CertPool,
 	patience time.Duration) error {
 	const pollInterval = 100 * time.Millisecond
 	name := t.URL + "/" + t.Bucket
 	for ticks.Sleep(ctx, pollInterval) {
-		now, _, err := c.ListUnsent(ctx, &t, true, nil)
+		// Only the first result is needed: the target with its present counts, and with the secret for Verify.
+		current, _, err := c.ListUnsent(ctx, &t, true, nil)
 		switch {
 		case err != nil:
 			return err
-		case !now.Enabled:
+		case !current.Enabled:
 			return ozerr.New(ozerr.InvalidRequest, "no enabled rule uses %s", name)
-		case now.Scanning || now.Waiting > 0:
+		case current.Scanning || current.Waiting > 0:
 			continue
-		case now.Failed > 0:
+		case current.Failed > 0:
 			return ozerr.New(ozerr.Unavailable, `%d changes have not arrived at %s; "ozone replicate backlog" says why`,
-				now.Failed, name)
-		case now.WhyUnverified != "":
-			return ozerr.New(ozerr.Unavailable, "%s: %s", name, now.WhyUnverified)
+				current.Failed, name)
+		case current.WhyUnverified != "":
+			return ozerr.New(ozerr.Unavailable, "%s: %s", name, current.WhyUnverified)
 		default:
-			if err := replication.CheckSender(ctx, c, now); err != nil {
+			// Even with nothing to send, the gateway may report that it cannot reach the target.
+			if err := replication.CheckSender(ctx, c, current); err != nil {
 				return err
 			}
-			return ozerr.Wrap(ozerr.Unavailable, replication.Verify(ctx, c, now, trusted, patience), "%s", name)
+			return ozerr.Wrap(ozerr.Unavailable, replication.Verify(ctx, c, current, trusted, patience), "%s", name)
 		}
 	}
 	return ctx.Err()

@@ -115,7 +115,7 @@ and its objects remain. So do the access keys that the user has created, which t
 
 // nameOtherKeys warns if a user has access keys besides its name. A thief of the secret may have created them.
 func nameOtherKeys(ctx context.Context, s *cli.Session, c cli.Cluster, name string) error {
-	all, err := c.IAM(ctx, 0)
+	all, err := c.IAM(ctx, 0) // the changes since version 0 are all documents
 	for _, d := range all.Documents {
 		if d.Name != "user/"+name || len(d.Keys) == 0 {
 			continue
