@@ -34,18 +34,18 @@ func rights(permission string) []string {
 	return []string{"ALL"}
 }
 
-// newACLCommand returns the command getacl for volumes, buckets or keys, such as the example. get
-// returns the owner and the list, nil if there is none.
-func newACLCommand(s *cli.Session, of, example string, parse func(string) (cli.URI, error),
+// newACLCommand returns the command getacl. kind is "volume", "bucket" or "key", and example is a URI for the help. get
+// returns the owner and the ACL, which is nil if there is none.
+func newACLCommand(s *cli.Session, kind, example string, parse func(string) (cli.URI, error),
 	get func(context.Context, cli.URI, cli.Cluster) (string, *client.ACL, error),
 ) *cobra.Command {
 	return &cobra.Command{
-		Use:   "getacl <" + of + "-uri>",
-		Short: "Show the owner and the ACL of a " + of,
-		Long: `Show the owner and the access control list (ACL) of a ` + of + ` as a JSON array. Policies, which
+		Use:   "getacl <" + kind + "-uri>",
+		Short: "Show the owner and the ACL of a " + kind,
+		Long: `Show the owner and the access control list (ACL) of a ` + kind + ` as a JSON array. Policies, which
 can allow and deny more, are not part of it.
 
-  ozone sh ` + of + ` getacl ` + example,
+  ozone sh ` + kind + ` getacl ` + example,
 		RunE: s.OnURI(parse, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
 			owner, acl, err := get(ctx, a, c)
 			if err != nil {
@@ -67,6 +67,7 @@ func aclOf(ctx context.Context, owner string, acl *client.ACL, c cli.Cluster) ([
 		return list, nil
 	}
 	for _, g := range acl.Grants {
+		// In S3, a grant names a group by its URI, or a user by its ID. The group of all users is Ozone's WORLD.
 		entry := aclJSON{Type: "WORLD", ACLScope: "ACCESS", ACLList: rights(g.Permission)}
 		if g.URI != "" && g.URI != identity.AllUsers {
 			entry.Type = "GROUP"
@@ -80,7 +81,7 @@ func aclOf(ctx context.Context, owner string, acl *client.ACL, c cli.Cluster) ([
 			entry.Type = "USER"
 			entry.Name = cmp.Or(u.Name, g.ID)
 		}
-		if entry.Name != owner {
+		if entry.Name != owner { // the owner is the first entry already
 			list = append(list, entry)
 		}
 	}

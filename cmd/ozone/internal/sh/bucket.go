@@ -60,6 +60,7 @@ invalid or already taken in S3. In that case the command prints a warning, and o
 				return err
 			}
 			cli.WarnIfHiddenFromS3(s.Err, b)
+			// The undo window and the quota need requests of their own. Wrap returns nil if they succeed.
 			if window != nil {
 				_, err = c.SetBucket(ctx, a.BucketRef(), client.BucketChange{UndoWindow: window}, "")
 				err = ozerr.Wrap(ozerr.CodeOf(err), err, "bucket %s exists now, but with the default undo window",

@@ -27,6 +27,7 @@ versions and its unfinished uploads.
 			if err != nil {
 				return err
 			}
+			// In Ozone, deleting a link leaves the bucket. Here it would not, so the name of a link is refused.
 			if err = checkNoLink(ctx, c, a, b); err != nil {
 				return err
 			}
@@ -62,7 +63,8 @@ func checkNoLink(ctx context.Context, c cli.Cluster, named cli.URI, b client.Buc
 	if err != nil {
 		return err
 	}
-	// For a bucket of any other volume, /s3v/NAME counts as a link, even if both names are the same.
+	// /s3v/NAME is the bucket's own name only if the bucket is in a volume that S3 creates buckets in, and has no
+	// second name (LinkSource). For a bucket of any other volume it counts as a link, even if both names are the same.
 	if ofS3 && b.LinkSource == "" {
 		return nil
 	}

@@ -93,7 +93,7 @@ func historyJSONOf(b client.Bucket) *historyJSON {
 		ExpirationTime:  cli.Time(h.Expires),
 		Copying:         b.Copying,
 	}
-	if !h.Deleted.IsZero() {
+	if !h.Deleted.IsZero() { // a deleted bucket also shows its id, for "undelete --id"
 		out.DeletionTime = cli.Time(h.Deleted)
 		out.DeletedBy = h.DeletedBy
 		out.ID = b.ID

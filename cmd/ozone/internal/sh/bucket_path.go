@@ -103,10 +103,12 @@ func isPlainEndpoint(endpoint string) bool {
 
 type hadoopProperty struct{ name, value string }
 
-// hadoopProperties returns the settings that make Hadoop's ViewFS map the fileSystemURI of a bucket to S3A. The name of
-// a mount table is the URI's authority, or "default" if the URI has none.
+// hadoopProperties returns the settings with which Hadoop opens the o3fs or ofs URI of a bucket through S3A, its client
+// for S3. Hadoop's ViewFS does the mapping, with a mount table that is named after the URI's authority.
 func hadoopProperties(b client.Bucket, endpoint string) []hadoopProperty {
 	scheme, location, _ := strings.Cut(fileSystemURI(b.Ref()), "://")
+	// All of o3fs://bucket.volume is the bucket, so the link is the fallback for every path. ofs:///volume/bucket has
+	// no authority, so the table "default" gets a link for that one path.
 	link := "fs.viewfs.mounttable." + location + ".linkFallback"
 	if scheme == "ofs" {
 		link = "fs.viewfs.mounttable.default.link." + location

@@ -27,6 +27,8 @@ space is short.
   ozone sh bucket purge-history vol1/photos
   ozone sh bucket purge-history vol1/customers --prefix 4711/ --snapshots -y`,
 		RunE: s.OnURI(cli.ParsePrefix, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
+			// Only --deleted can yield several buckets. Each of the next steps runs only if all before it have
+			// succeeded.
 			buckets, err := purgedBuckets(ctx, c, a, deleted)
 			o.Prefix = a.Key + o.Prefix
 			if err == nil && !yes {
@@ -55,10 +57,12 @@ space is short.
 	return cmd
 }
 
-// purgedBuckets returns the existing bucket with a name, or the deleted ones.
+// purgedBuckets returns the buckets whose history is to be purged: the one that the URI names or, with deleted, all
+// deleted buckets with that name.
 func purgedBuckets(ctx context.Context, c cli.Cluster, a cli.URI, deleted bool) ([]client.Bucket, error) {
 	if deleted {
-		return deletedBuckets(ctx, c, a, 0)
+		const anyID = 0
+		return deletedBuckets(ctx, c, a, anyID)
 	}
 	b, err := c.GetBucket(ctx, a.BucketRef(), "")
 	if errors.Is(err, ozerr.BucketNotFound) {
@@ -67,12 +71,14 @@ func purgedBuckets(ctx context.Context, c cli.Cluster, a cli.URI, deleted bool) 
 	return []client.Bucket{b}, err
 }
 
+// purge erases the history of one bucket, and prints what is erased and where copies remain.
 func purge(ctx context.Context, s *cli.Session, c cli.Cluster, ref client.BucketRef, o client.PurgeOptions) error {
 	done, err := c.PurgeHistory(ctx, ref, o)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(s.Out, "Erased %s (%s).\n", counted(done.Objects, "soft-deleted object"), humanize.IBytes(done.Bytes))
+	// Shared counts the erased objects whose bytes another object still uses.
 	freesSpace := done.Bytes > 0 && done.Shared < done.Objects
 	if freesSpace {
 		fmt.Fprintln(s.Out, "The space returns within seconds if it is short. Otherwise that takes about six minutes "+

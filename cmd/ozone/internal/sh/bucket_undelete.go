@@ -35,6 +35,7 @@ that were deleted earlier come back with --at, or with "ozone undo" afterwards.
 			if err != nil {
 				return explainMissing(ctx, c, a, err)
 			}
+			// Several deleted buckets may have had the name. --at selects the one that had it at that time.
 			b := firstDeletedAfter(deleted, u.options.At)
 			if !merge {
 				return u.undelete(ctx, b, name)
@@ -109,14 +110,17 @@ func (u *undo) undelete(ctx context.Context, deleted client.Bucket, name string)
 	if err := u.describeUndeletedSettings(ctx); err != nil {
 		return err
 	}
-	u.options.At = cmp.Or(u.options.At, u.bucket.History.Full) // by default, from before the bucket was emptied
-	u.options.DeletedBy = deleted.History.DeletedBy
+	// The bucket is still empty, and an undo restores its keys. Without --at, the undo goes back to History.Full, which
+	// is just before the deletions that emptied the bucket. If that is zero too, there is nothing to restore.
+	u.options.At = cmp.Or(u.options.At, u.bucket.History.Full)
+	u.options.DeletedBy = deleted.History.DeletedBy // om warns of keys that another user has deleted
 	if u.options.At.IsZero() {
 		return nil
 	}
 	if err := u.confirmLaterSettings(ctx); err != nil {
 		return err
 	}
+	// Wrap returns nil if all keys are back.
 	return ozerr.Wrap(ozerr.Internal, u.report(ctx, u.restore(ctx)), `"ozone undo" brings back the other keys`)
 }
 

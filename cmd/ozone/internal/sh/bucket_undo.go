@@ -63,13 +63,13 @@ for scripts: it does not ask for confirmation.
 
 // undo is one run of an undo command.
 type undo struct {
-	s                      *cli.Session
-	command                string // as it is printed in advice; "" for "ozone sh bucket undelete"
-	asks                   bool   // the command shows a preview and asks, unless yes is set
-	yes, dryRun            bool
-	settings, keepSettings bool
-	options                client.UndoOptions
-	isFromList             bool // the user has chosen the period from the list of change sets
+	s                          *cli.Session
+	command                    string // as it is printed in advice; "" for "ozone sh bucket undelete"
+	asks                       bool   // the command shows a preview and asks, unless yes is set
+	yes, dryRun                bool
+	withSettings, keepSettings bool
+	options                    client.UndoOptions
+	isFromList                 bool // the user has chosen the period from the list of change sets
 
 	store  cli.Cluster
 	scope  cli.URI
@@ -94,25 +94,27 @@ func (u *undo) define(cmd *cobra.Command) *cobra.Command {
 	f.StringVar(&u.options.By, "by", "", "only what this `user` has changed")
 	f.BoolVar(&u.options.Exact, "exact", false, "also delete keys created in the period, and cut off appends")
 	f.BoolVar(&u.options.LockFiles, "all", false, "also bring back lock files and Hadoop's _temporary/")
-	f.BoolVar(&u.settings, "settings", false, "also revert the bucket's settings, such as its policy")
+	f.BoolVar(&u.withSettings, "settings", false, "also revert the bucket's settings, such as its policy")
 	f.BoolVar(&u.keepSettings, "keep-settings", false, "accept the other settings of a bucket that was created again")
 	cmd.MarkFlagsMutuallyExclusive("settings", "keep-settings")
 	f.BoolVar(&u.dryRun, "dry-run", false, "list what would change, and change nothing")
 	cmd.RunE = u.s.OnURI(cli.ParsePrefix, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
 		u.store = c
-		// A container has no login name, and the undo must not pass for the work of anonymous clients.
+		// The history records who has made the undo. In Docker there may be no login name, and an empty name would
+		// stand for anonymous clients.
 		ctx = client.WithCaller(ctx, cmp.Or(u.s.User, "command-line"))
 		return u.run(ctx, a, f.Arg(0))
 	})
 	return cmd
 }
 
-// run finds the scope and the period of the undo, and carries it out. Without --at, the period begins before the last
-// loss of a single object, or else the user chooses it from a list. a is the parsed argument.
+// run finds the scope and the period of the undo, and carries it out. Without --at, the undo of a single object goes
+// back to before its last deletion or overwrite; otherwise the user chooses from a list. a is the parsed argument.
 func (u *undo) run(ctx context.Context, a cli.URI, argument string) error {
 	if u.options.At.IsZero() && !u.options.Until.IsZero() {
 		return cli.Usagef("--until needs --at")
 	}
+	// The history may have a user under another name than the one in --by, as it has root.
 	by, err := cli.RecordedName(ctx, u.store.Client, u.options.By)
 	if err != nil {
 		return err
@@ -139,7 +141,8 @@ func (u *undo) run(ctx context.Context, a cli.URI, argument string) error {
 	if err = u.confirmAndRestore(ctx); err != nil && !errors.Is(err, ozerr.HistoryExpired) {
 		return err
 	}
-	// If the bucket is younger than the period, an earlier bucket with its name explains more than HistoryExpired does.
+	// Even a successful undo misses the objects of an earlier bucket with this name. If there was one in the period,
+	// that error is returned, also instead of HistoryExpired, which explains less.
 	return cmp.Or(u.checkSameBucket(ctx, u.scope.BucketRef()), err)
 }
 
@@ -147,7 +150,7 @@ func (u *undo) run(ctx context.Context, a cli.URI, argument string) error {
 // brought back the objects of that bucket.
 func (u *undo) checkSameBucket(ctx context.Context, ref client.BucketRef) error {
 	at := u.options.At.Time
-	if at.IsZero() || at.After(u.bucket.Created) {
+	if at.IsZero() || at.After(u.bucket.Created) { // --at is no time, or the present bucket existed then
 		return nil
 	}
 	deleted, err := u.store.ListDeletedBuckets(ctx, ref, "")
@@ -162,7 +165,8 @@ func (u *undo) checkSameBucket(ctx context.Context, ref client.BucketRef) error 
 		`"ozone sh bucket undelete %[1]s --at %[2]s" instead`, bucketPath(u.bucket), u.options.At)
 }
 
-// resolveSnapshot checks the snapshot that a flag names. If there is none, a duration such as 5m means "5m ago".
+// resolveSnapshot checks the value of --at or --until if it was parsed as the name of a snapshot, as any single word
+// is. If the bucket has no such snapshot, but the word is a duration such as 5m, *pointInTime becomes "5m ago".
 func (u *undo) resolveSnapshot(ctx context.Context, flag string, pointInTime *client.PointInTime) error {
 	name := pointInTime.Snapshot
 	if name == "" {
@@ -182,10 +186,11 @@ func (u *undo) resolveSnapshot(ctx context.Context, flag string, pointInTime *cl
 	return nil
 }
 
-// previewed is the number of keys that are listed before the question.
-const previewed = 10
+// previewLength is the number of keys that are listed before the question.
+const previewLength = 10
 
-// confirmAndRestore shows what the undo would do and asks, if the command does that, and then carries it out.
+// confirmAndRestore carries out the undo and reports the result. If the command needs consent, it first shows a preview
+// and asks. With --dry-run, it shows only the preview.
 func (u *undo) confirmAndRestore(ctx context.Context) error {
 	if u.dryRun {
 		const noLimit = -1
@@ -194,11 +199,13 @@ func (u *undo) confirmAndRestore(ctx context.Context) error {
 	if !u.needsConsent() {
 		return u.report(ctx, u.restore(ctx))
 	}
-	preview := u.preview(ctx, previewed)
+	preview := u.preview(ctx, previewLength)
 	if preview.err != nil || preview.changes() == 0 {
 		return u.report(ctx, preview)
 	}
-	_ = u.report(ctx, preview) // the undo restores what it can, and then returns the same error
+	// This error only says that not everything can be undone. The rest is still restored, and the report after the undo
+	// returns the error again.
+	_ = u.report(ctx, preview)
 	if err := u.confirm(); err != nil {
 		return err
 	}
@@ -210,7 +217,9 @@ func (u *undo) confirmAndRestore(ctx context.Context) error {
 	if err := u.report(ctx, done); err != nil {
 		return err
 	}
-	keptLaterChanges := done.warnings.Has(undowarning.KeepsLater) || done.settings < preview.settings
+	// The user has asked for an undo until now. So it is an error if the end that was set above has kept keys or
+	// settings from being reverted.
+	keptLaterChanges := done.warnings.Has(undowarning.KeepsLater) || done.revertedSettings < preview.revertedSettings
 	if endsNow && keptLaterChanges {
 		return ozerr.New(ozerr.PreconditionFailed, "clients have made changes since the preview: if you need the "+
 			"earlier state, stop those clients and repeat the undo")
@@ -228,11 +237,11 @@ func (u *undo) confirm() error {
 
 // commandLine returns the command for an undo of the bucket with these options.
 func (u *undo) commandLine(o client.UndoOptions) string {
-	if o.DeletedID != 0 { // no flag expresses this
+	if o.DeletedID != 0 { // an undo has no flag that selects a deleted bucket as its source
 		return "the same command"
 	}
 	scope := bucketPath(u.bucket)
-	if o.SingleKey {
+	if o.SingleKey { // Prefix is then the whole key, which belongs in the argument
 		scope = cli.ShellQuote(scope + "/" + o.Prefix)
 		o.Prefix = ""
 	}
@@ -252,7 +261,7 @@ func (u *undo) commandLine(o client.UndoOptions) string {
 	if o.LockFiles {
 		words = append(words, "--all")
 	}
-	if u.settings {
+	if u.withSettings {
 		words = append(words, "--settings")
 	}
 	if om := cmp.Or(u.scope.Host, u.s.NamedOM()); om != "" {

@@ -68,7 +68,7 @@ func checkOwner(ctx context.Context, s *cli.Session, c cli.Cluster, owner string
 	if err != nil {
 		return err
 	}
-	if !secure || owner == identity.Account {
+	if !secure || owner == identity.Account { // the account can own buckets, but is no user
 		return nil
 	}
 	_, err = c.GetUser(ctx, client.UserQuery{Name: owner})
@@ -79,16 +79,18 @@ func checkOwner(ctx context.Context, s *cli.Session, c cli.Cluster, owner string
 	return err
 }
 
-// confirmWindow asks before a shorter undo window erases what could still be brought back. A negative
-// window stands for the default, which may be shorter too.
-func confirmWindow(ctx context.Context, s *cli.Session, c cli.Cluster, ref client.BucketRef, to time.Duration) error {
+// confirmWindow asks for confirmation if a new undo window may be shorter than the present one, and so may erase
+// objects from the history. A negative newWindow stands for the cluster's default. Its length is unknown here, so it
+// counts as shorter, unless the bucket has the default already.
+func confirmWindow(ctx context.Context, s *cli.Session, c cli.Cluster, ref client.BucketRef,
+	newWindow time.Duration) error {
 	b, err := c.GetBucket(ctx, ref, "")
 	h := b.History
-	if h == nil || h.Objects == 0 {
+	if h == nil || h.Objects == 0 { // GetBucket has failed, or there is nothing to lose
 		return err
 	}
-	mayShrink := h.Window > 0 && to < h.Window
-	staysDefault := to < 0 && h.DefaultWindow
+	mayShrink := h.Window > 0 && newWindow < h.Window
+	staysDefault := newWindow < 0 && h.DefaultWindow
 	if mayShrink && !staysDefault {
 		return cli.Confirm(s, fmt.Sprintf("up to %s (%s) in the history of %s",
 			counted(h.Objects, "soft-deleted object"),
@@ -97,6 +99,8 @@ func confirmWindow(ctx context.Context, s *cli.Session, c cli.Cluster, ref clien
 	return err
 }
 
+// setWindow sets the undo window of a bucket. It reads the bucket again to print the window, because only om knows the
+// length of the default.
 func setWindow(ctx context.Context, s *cli.Session, c cli.Cluster, ref client.BucketRef, window *time.Duration) error {
 	if _, err := c.SetBucket(ctx, ref, client.BucketChange{UndoWindow: window}, ""); err != nil {
 		return err
@@ -109,6 +113,7 @@ func setWindow(ctx context.Context, s *cli.Session, c cli.Cluster, ref client.Bu
 }
 
 // windowFlag defines --undo-window. *window stays nil without it.
+// The value 0 turns the window off, and a negative one asks for the cluster's default.
 func windowFlag(f *pflag.FlagSet, window **time.Duration) {
 	f.Func("undo-window", "keep deleted and overwritten keys for this `duration`, such as 7d; or off, or default",
 		func(text string) (err error) {

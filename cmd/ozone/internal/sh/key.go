@@ -131,7 +131,7 @@ func keyDetailJSONOf(ref client.BucketRef, k client.Object, locations []client.L
 		keyJSON: keyJSONOf(ref, k.ObjectInfo), Tags: k.Meta.Tags, Generation: k.Generation,
 		OzoneKeyLocations: []locationJSON{},
 	}
-	if d.Tags == nil {
+	if d.Tags == nil { // prints {} instead of null
 		d.Tags = map[string]string{}
 	}
 	schemes := map[client.Scheme]bool{}
@@ -139,12 +139,13 @@ func keyDetailJSONOf(ref client.BucketRef, k client.Object, locations []client.L
 		j := locationJSON{ContainerID: l.Container, LocalID: l.Local, Length: l.Length, Offset: l.Offset,
 			KeyOffset: l.KeyOffset, Datanodes: l.Nodes}
 		schemes[l.Scheme] = true
-		if l.Scheme.Shards() > 0 {
+		if l.Scheme.Shards() > 0 { // the block is erasure-coded
 			j.Scheme = l.Scheme.String()
 		}
 		d.OzoneKeyLocations = append(d.OzoneKeyLocations, j)
 	}
-	if len(schemes) == 1 { // otherwise it is being converted
+	// The key as a whole shows a scheme only if all its blocks agree. During a conversion they differ.
+	if len(schemes) == 1 {
 		d.ReplicationConfig = cli.NewReplicationJSON(k.Replication, d.OzoneKeyLocations[0].Scheme)
 	}
 	return d

@@ -21,7 +21,7 @@ const pointInTimeHelp = `A point in time can also be the name of a snapshot. Tim
 // zone of now. Text with a colon or a space is never a name.
 func parsePointInTime(text string, now time.Time) (client.PointInTime, error) {
 	if text != "" && !strings.ContainsAny(text, ": ") {
-		return client.ParsePointInTime(text), nil
+		return client.ParsePointInTime(text), nil // a snapshot, or a position in om's log such as @1207
 	}
 	t, ok := ParseTime(strings.TrimSpace(text), now)
 	switch {
@@ -29,7 +29,7 @@ func parsePointInTime(text string, now time.Time) (client.PointInTime, error) {
 		return client.PointInTime{}, errors.New(
 			`use a time such as 10:05, "15m ago" or 2026-12-22T10:05:00Z, or a snapshot`)
 	case t.After(now):
-		// A time of day that has not come yet is more often meant for another zone than for yesterday.
+		// "18:00" at noon is not taken for yesterday, because the user more often thinks of another time zone.
 		return client.PointInTime{}, errors.New("this is in the future: here it is " + localTime(now) +
 			`; times such as "5m ago" and "yesterday 18:00" work too`)
 	}

@@ -154,7 +154,7 @@ or between one and now. A renamed key is a deleted and a created one.
 					return cli.Usagef("invalid point in time %q: %v", text, err)
 				}
 			}
-			list := cli.NewList(s.Out, false)
+			list := cli.NewList(s.Out, false) // as text; with --json, an array inside of Ozone's report replaces it
 			if asJSON {
 				if list, err = cli.NewListIn(s.Out, diffJSONOf(a, args)); err != nil {
 					return err
@@ -189,6 +189,8 @@ type diffJSON struct {
 	JobStatus string `json:"jobStatus"`
 }
 
+// diffJSONOf returns Ozone's report around a list of differences. Ozone computes them in a job, which here is always
+// done. pointsInTime are the arguments <from> and, optionally, [to].
 func diffJSONOf(a cli.URI, pointsInTime []string) diffJSON {
 	d := diffJSON{JobStatus: "DONE"}
 	d.Report.Volume = a.Volume
@@ -281,6 +283,7 @@ hourly-20261222-10 and daily-20261222, in UTC. With 0, none of that kind are tak
 	f.Uint32Var(&wanted.Daily, "daily", 0, "keep `N` daily snapshots")
 	cmd.RunE = s.OnURI(cli.ParseBucket, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
 		b, err := c.GetBucket(ctx, a.BucketRef(), "")
+		// A number without its flag keeps its present value. History is nil if GetBucket has failed.
 		if b.History != nil && !f.Changed("hourly") {
 			wanted.Hourly = b.History.Schedule.Hourly
 		}

@@ -42,11 +42,13 @@ func (u *undo) incidents(ctx context.Context, ref client.BucketRef, o client.Und
 	}
 	for i, b := range deleted {
 		h := b.History
+		// The deletion of the bucket is an incident itself. Its undo goes back to h.Full, before the bucket was
+		// emptied.
 		text := fmt.Sprintf("%s deleted the bucket (%s)", ompb.UserName(h.DeletedBy), humanize.IBytes(h.Bytes))
 		all = append(all, incident{client.ChangeSet{Description: text, Began: h.Deleted, At: h.Full}, &b})
 		// Only the last and the first deleted bucket are searched, because an attacker can create and delete many.
 		if i == 0 || i == len(deleted)-1 {
-			o.DeletedID = b.ID
+			o.DeletedID = b.ID // makes addChangeSets read the history of b
 			addChangeSets(&b, ", in the deleted bucket")
 		}
 	}
@@ -120,6 +122,7 @@ func (u *undo) ofUser() string {
 // printList prints a numbered line for each incident. A burst within a longer series names the line of that series.
 func (u *undo) printList(all []incident) {
 	for i, in := range all {
+		// IsPart marks a burst. Its series is the incident of the same user whose period contains that of the burst.
 		whole := slices.IndexFunc(all, func(other incident) bool {
 			isSeriesOfSameUser := !other.IsPart && other.By == in.By
 			coversPeriod := other.At.Index <= in.At.Index && in.Until.Index <= other.Until.Index
@@ -130,7 +133,8 @@ func (u *undo) printList(all []incident) {
 		}
 		fmt.Fprintf(u.s.Out, "%2d  %-18s  %s\n", i+1, dayAndTime(in.Began, time.Now()), cli.OneLine(in.Description))
 	}
-	if len(all) >= ompb.LatestChangeSets+ompb.LargestChangeSets { // an attacker can cause many, to hide one
+	// om lists a limited number of change sets. The user must know, because an attacker can cause many to hide one.
+	if len(all) >= ompb.LatestChangeSets+ompb.LargestChangeSets {
 		fmt.Fprintln(u.s.Out, "These are only the latest and the largest changes; --at with --dry-run lists all.")
 	}
 }
@@ -141,7 +145,9 @@ func (u *undo) printUnlisted(ctx context.Context) error {
 	if h == nil {
 		return nil
 	}
-	beginsAfterCreation := h.Oldest.After(u.bucket.Created.Add(time.Second)) // points in time are whole seconds
+	// A complete history goes back to the creation of the bucket, or over the whole undo window. One second is
+	// tolerated, because points in time are whole seconds.
+	beginsAfterCreation := h.Oldest.After(u.bucket.Created.Add(time.Second))
 	isShorterThanWindow := time.Since(h.Oldest) < h.Window
 	if beginsAfterCreation && isShorterThanWindow {
 		fmt.Fprintf(u.s.Out, "The history is incomplete before %s, so earlier changes may be missing.\n",
@@ -156,7 +162,7 @@ func (u *undo) printUnlisted(ctx context.Context) error {
 
 // undoInDeletedBucket brings back a deleted bucket, or adds its objects to the bucket that has its name now.
 func (u *undo) undoInDeletedBucket(ctx context.Context, in incident) error {
-	if u.options.Exact || u.settings {
+	if u.options.Exact || u.withSettings {
 		return cli.Usagef("that line is about a deleted bucket: undo it without --exact and --settings first")
 	}
 	u.options.At = in.At
@@ -173,8 +179,9 @@ func (u *undo) undoInDeletedBucket(ctx context.Context, in incident) error {
 	if err := u.confirm(); err != nil {
 		return err
 	}
-	u.options.By = ""
-	return u.undelete(ctx, *in.deleted, "")
+	u.options.By = "" // the objects come back, whoever has deleted them
+	const sameName = ""
+	return u.undelete(ctx, *in.deleted, sameName)
 }
 
 // mentionEarlierChanges names the last series of changes that the selected user has made before the period.
@@ -185,6 +192,7 @@ func (u *undo) mentionEarlierChanges(ctx context.Context) error {
 	before := u.options
 	before.Until = u.options.At
 	earlier, err := u.store.ListChangeSets(ctx, u.bucket.Ref(), before)
+	// The latest change set comes first. One with IsPart is only a burst within a series.
 	if i := slices.IndexFunc(earlier, func(a client.ChangeSet) bool { return !a.IsPart }); i >= 0 {
 		longer := u.options
 		longer.At = earlier[i].At
@@ -198,7 +206,7 @@ func (u *undo) mentionEarlierChanges(ctx context.Context) error {
 func (u *undo) hint(ctx context.Context) error {
 	const shown = 3
 	ref := u.bucket.Ref()
-	if u.bucket.S3 {
+	if u.bucket.S3 { // the name in S3 also finds deleted buckets of other volumes
 		ref = client.S3Bucket(u.bucket.Name)
 	}
 	all, err := u.incidents(ctx, ref, client.UndoOptions{})

@@ -36,30 +36,32 @@ type outcome struct {
 	folders      []undowarning.Folder
 	staleTargets []string
 
-	settings       uint64 // that were reverted
-	namedSettings  bool
-	settingFailure error // the first one
+	revertedSettings uint64
+	namedSettings    bool
+	settingFailure   error // the first one
 }
 
 func (o *outcome) restored() uint64 { return o.undone["deleted"] + o.undone["overwritten"] }
 func (o *outcome) changes() uint64 {
-	return o.restored() + o.undone["created"] + o.undone["unsent"] + o.returnedVersions + o.removedCopies + o.settings
+	return o.restored() + o.undone["created"] + o.undone["unsent"] + o.returnedVersions + o.removedCopies +
+		o.revertedSettings
 }
 
 // count adds the result of a step.
 func (o *outcome) count(step *client.UndoStep, err error) {
 	switch {
-	case errors.Is(err, ozerr.PreconditionFailed):
+	case errors.Is(err, ozerr.PreconditionFailed): // a client has written the key since the step was planned
 		o.raced++
 		o.firstRaced = cmp.Or(o.firstRaced, step.Version.Key)
 	case err != nil:
 		o.failed++
 		o.failure = cmp.Or(o.failure, ozerr.Wrap(ozerr.Internal, err, "%s", cli.OneLine(step.Version.Key)))
-	case step.Noncurrent && !step.Deletes:
+	case step.Noncurrent && !step.Deletes: // an older version, which was deleted by its id, is back
 		o.returnedVersions++
-	case step.Noncurrent && !step.Resends:
+	case step.Noncurrent && !step.Resends: // deletes a version that replication has brought from another store
 		o.removedCopies++
 	default:
+		// The step restores or deletes a current object, or sends a missed deletion to the targets of replication.
 		o.undone[step.Change()]++
 		if !step.Deletes {
 			o.bytes += uint64(step.Version.Size)
@@ -67,7 +69,8 @@ func (o *outcome) count(step *client.UndoStep, err error) {
 	}
 }
 
-// eachPage undoes the settings, and then calls f with each page of om's plan for the objects, in order.
+// eachPage handles the settings of the bucket, and then calls f with each page of om's plan for the objects, in order.
+// With preview, no setting changes. An error is returned in the outcome.
 func (u *undo) eachPage(ctx context.Context, preview bool, f func(*outcome, []client.UndoStep) error) *outcome {
 	result := &outcome{preview: preview, undone: map[string]uint64{}}
 	if result.err = u.undoSettings(ctx, result); result.err != nil {
@@ -76,8 +79,8 @@ func (u *undo) eachPage(ctx context.Context, preview bool, f func(*outcome, []cl
 	// f works on one page in the background while om plans the next. result is touched only after running.Wait.
 	var running errgroup.Group
 	o := u.options
-	o.AcceptIncomplete = true
-	o.ByAdministrator = true
+	o.AcceptIncomplete = true // restores what is left, even if the history has lost versions
+	o.ByAdministrator = true  // may exceed quotas
 	for more := true; more; {
 		plan, err := u.store.PlanUndo(ctx, u.bucket.Ref(), o)
 		previousErr := running.Wait()
@@ -111,7 +114,7 @@ func (u *undo) preview(ctx context.Context, limit int) *outcome {
 				fmt.Fprintf(u.s.Out, "  %-11s  %s  %s  %s\n", step.Change(), dayAndTime(step.Changed, now),
 					cli.OneLine(step.ChangedBy), cli.OneLine(step.Version.Key))
 			}
-			o.count(step, step.Refusal)
+			o.count(step, step.Refusal) // Refusal is the error with which the step would fail, or nil
 		}
 		return nil
 	})
@@ -128,11 +131,12 @@ func (u *undo) restore(ctx context.Context) *outcome {
 	const isPreview = false
 	return u.eachPage(ctx, isPreview, func(o *outcome, steps []client.UndoStep) error {
 		done, err := u.store.Restore(ctx, u.bucket.Ref(), steps, "")
-		// The command that reverses the undo needs its period: from the first page with a change to the last.
+		// The command that reverses the undo needs the period and the author of the undo's own changes. A page without
+		// changes has zero values, so o keeps the first Before and the last After that are set.
 		o.before = cmp.Or(o.before, done.Before)
 		o.after = cmp.Or(done.After, o.after)
 		o.by = cmp.Or(o.by, done.By)
-		for i, err := range done.Errs {
+		for i, err := range done.Errs { // one for each step, nil if the step has succeeded
 			o.count(&steps[i], err)
 		}
 		bar.Add(len(done.Errs))
@@ -150,7 +154,7 @@ func (u *undo) report(ctx context.Context, o *outcome) error {
 	if o.err != nil && o.changes() == 0 {
 		return o.err
 	}
-	found := o.changes()+o.raced+o.failed > 0
+	found := o.changes()+o.raced+o.failed > 0 // there was something to undo, with or without success
 	// A misspelt --by finds nothing, and must not look like success. Unfinished uploads prove that the user exists.
 	userIsKnown := found || o.warnings.Has(undowarning.Uploads)
 	if !userIsKnown && u.verdict(o) == nil {
@@ -163,13 +167,16 @@ func (u *undo) report(ctx context.Context, o *outcome) error {
 	} else if len(o.warnings) == 0 && !o.namedSettings {
 		fmt.Fprintf(u.s.Out, "Nothing to undo%s after %s.\n", u.ofUser(), describePointInTime(u.options.At))
 	}
-	if h := u.bucket.History; h != nil && !h.Expires.IsZero() { // an attacker may have swapped the bucket
+	// An attacker may have replaced the bucket with a fork that expires, and would take the restored objects with it.
+	if h := u.bucket.History; h != nil && !h.Expires.IsZero() {
 		fmt.Fprintf(u.s.Out, "The bucket is a fork that expires at %s, unless it has a snapshot.\n",
 			h.Expires.Format(time.RFC3339))
 	}
 	u.printWarnings(o.warnings)
 	u.printNewerObjects(o.folders)
 	followsPreview := !o.preview && u.needsConsent() // the preview has mentioned the earlier changes already
+	// An undo that has found nothing suggests other changes. But with Taken it has found objects of a deleted bucket,
+	// and has left them out because their keys are in use.
 	if !found && !o.warnings.Has(undowarning.Taken) {
 		o.err = u.hint(ctx)
 	} else if o.err == nil && !followsPreview {
@@ -178,11 +185,12 @@ func (u *undo) report(ctx context.Context, o *outcome) error {
 	return u.verdict(o)
 }
 
-// verdict returns an error unless all is undone.
+// verdict returns the error with which the command ends, or nil if all is undone. Of several reasons, it names the
+// first: what has ended the undo (o.err), then the first failed key (o.failure) or setting, then the warnings.
 func (u *undo) verdict(o *outcome) error {
 	isExactForAllUsers := u.options.Exact && u.options.By == ""
 	hasRaced := o.raced > 0 && !o.preview
-	isMerge := u.options.DeletedID != 0
+	isMerge := u.options.DeletedID != 0 // the objects come from a deleted bucket into a new one with its name
 	switch {
 	case o.err != nil:
 		return ozerr.Wrap(ozerr.CodeOf(o.err), o.err, "the undo is not complete; continue it with %s",
@@ -191,8 +199,11 @@ func (u *undo) verdict(o *outcome) error {
 		return ozerr.Wrap(ozerr.CodeOf(o.failure), o.failure, "%s cannot be undone", counted(o.failed, "change"))
 	case o.settingFailure != nil:
 		return ozerr.Wrap(ozerr.CodeOf(o.settingFailure), o.settingFailure, "settings cannot be reverted")
-	case o.warnings.Has(undowarning.Taken) && !u.isUndelete(): // a merge asks only for the missing keys
+	// The new bucket has other objects under some keys. "undelete --merge" asks only for the missing keys, so that is
+	// no error there.
+	case o.warnings.Has(undowarning.Taken) && !u.isUndelete():
 		return ozerr.New(ozerr.InvalidBucketState, "this brings them back under another name: %s", u.undeleteCommand())
+	// With gaps in the history, a key that seems to be new may be an old one, so --exact has not deleted it.
 	case o.warnings.Has(undowarning.Incomplete) && isExactForAllUsers:
 		return ozerr.New(ozerr.HistoryExpired, "%s; so keys that seem to be newer were not deleted. "+
 			"Add --by USER to delete those of one user", incompleteText)
@@ -202,7 +213,7 @@ func (u *undo) verdict(o *outcome) error {
 	case o.warnings.Has(undowarning.Incomplete), o.warnings.Has(undowarning.LostVersions),
 		o.warnings.Has(undowarning.LostNewObjects):
 		return ozerr.New(ozerr.HistoryExpired, incompleteText)
-	case hasRaced && !isMerge:
+	case hasRaced && !isMerge: // a merge leaves new objects alone anyway
 		return ozerr.New(ozerr.PreconditionFailed, "clients have written keys during the undo, such as %s: if you "+
 			"need the earlier objects, stop those clients and repeat the undo", cli.OneLine(o.firstRaced))
 	case o.warnings.Has(undowarning.Newer) && u.options.SingleKey:
@@ -252,6 +263,7 @@ func (u *undo) summarize(o *outcome) {
 	}
 	hasChanged := o.changes() > 0 && !o.preview
 	if hasChanged && !u.isUndelete() {
+		// The reversal is an exact undo of this undo's own changes, in the same scope.
 		back := client.UndoOptions{At: o.before, Until: o.after, By: o.by, Exact: true}
 		back.Prefix = u.options.Prefix
 		back.SingleKey = u.options.SingleKey

@@ -15,6 +15,7 @@ import (
 // still selects the keys, and returns ozerr.BucketNotFound.
 func (u *undo) findScope(ctx context.Context, a cli.URI, argument string) (err error) {
 	u.bucket, err = u.store.GetBucket(ctx, a.BucketRef(), "")
+	// a is the parsed argument. The second test is true if the argument has no scheme and no leading slash.
 	if errors.Is(err, ozerr.VolumeNotFound) && strings.HasPrefix(argument, a.Volume+"/") {
 		// People write photos/holiday for s3://photos/holiday.
 		a = cli.URI{Volume: cli.S3Volume, Bucket: a.Volume, Key: strings.TrimPrefix(argument, a.Volume+"/")}
@@ -24,7 +25,7 @@ func (u *undo) findScope(ctx context.Context, a cli.URI, argument string) (err e
 		return err
 	}
 	u.scope = a
-	missingBucket := err
+	missingBucket := err // nil or BucketNotFound
 	found, err := u.selectKeys(ctx, a.Key)
 	switch {
 	case err != nil:
@@ -38,7 +39,8 @@ func (u *undo) findScope(ctx context.Context, a cli.URI, argument string) (err e
 		"check the name, or restore a backup if the undo window has passed", a.Bucket, a.Key)
 }
 
-// selectKeys limits the undo to the object with a name, or else to the folder. It reports whether either exists.
+// selectKeys sets Prefix and SingleKey in u.options: to the object with this name if the bucket or its history has one,
+// and otherwise to the folder with this name. It reports whether either exists. "" selects the whole bucket.
 func (u *undo) selectKeys(ctx context.Context, name string) (found bool, err error) {
 	if name == "" {
 		return true, nil
@@ -50,7 +52,7 @@ func (u *undo) selectKeys(ctx context.Context, name string) (found bool, err err
 		u.options.SingleKey, err = u.exists(ctx, client.UndoOptions{Prefix: name, SingleKey: true})
 	}
 	if !u.options.SingleKey {
-		u.options.Prefix = folder + u.options.Prefix
+		u.options.Prefix = folder + u.options.Prefix // --prefix applies inside of the folder
 		return isFolder, err
 	}
 	u.options.Prefix = name
@@ -76,7 +78,7 @@ func (u *undo) exists(ctx context.Context, keys client.UndoOptions) (bool, error
 	if !u.bucketExists() {
 		return false, nil
 	}
-	keys.DeletedID = 0
+	keys.DeletedID = 0 // the present bucket
 	found, err := u.store.FindUndoScope(ctx, ref, keys)
 	return found.Exists, err
 }

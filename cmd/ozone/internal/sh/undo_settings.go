@@ -19,18 +19,22 @@ import (
 // objects, so that no policy, lifecycle rule or default retention of an attacker applies to the restored objects.
 func (u *undo) undoSettings(ctx context.Context, o *outcome) error {
 	if u.options.DeletedID != 0 {
+		// The objects come from a deleted bucket, and the present bucket keeps its settings.
 		return u.compareWithDeleted(ctx)
 	}
-	if u.isUndelete() || u.options.At.Emptied { // a deleted bucket is filled again
+	// Emptied marks the point before a bucket was emptied and deleted. Like an undelete, an undo to that point only
+	// brings back the objects.
+	if u.isUndelete() || u.options.At.Emptied {
 		return nil
 	}
 	ref := u.bucket.Ref()
-	dryRun := o.preview || !u.settings
+	dryRun := o.preview || !u.withSettings
 	plan, err := u.store.UndoSettings(ctx, ref, u.options, dryRun)
 	if err != nil {
 		return err
 	}
 	if !dryRun && len(plan.Steps) > 0 {
+		// The command that reverses the undo needs the period and the author of these changes.
 		o.before.Index = plan.BeforeIndex
 		o.after.Index = plan.AfterIndex
 		o.by = client.Caller(ctx)
@@ -40,7 +44,8 @@ func (u *undo) undoSettings(ctx context.Context, o *outcome) error {
 		}
 	}
 	for _, step := range plan.Steps {
-		if !u.settings {
+		// Stays is the reason why a setting is not reverted, or "". countSetting counts the step, and words its result.
+		if !u.withSettings {
 			step.Stays = "only --settings reverts settings"
 		}
 		fmt.Fprintf(u.s.Out, "Setting %q, changed %s by %s, %s.\n", step.Setting,
@@ -48,20 +53,20 @@ func (u *undo) undoSettings(ctx context.Context, o *outcome) error {
 			o.countSetting(step))
 		wasTried := !dryRun && step.Stays == ""
 		isReverted := wasTried && step.Error == nil
-		if isReverted && step.Setting == bucketsetting.Rules {
+		if isReverted && step.Setting == bucketsetting.Rules { // the rules of replication
 			fmt.Fprintf(u.s.Out, "To send what was written under the other rules: ozone replicate resync %s\n",
 				u.bucket.Name)
 		}
 	}
-	if o.settings > 0 && u.options.By != "" {
+	if o.revertedSettings > 0 && u.options.By != "" {
 		fmt.Fprintf(u.s.Out, "What other callers have done under these settings stays; "+
 			"\"ozone undo %s\" lists it.\n", u.bucket.Name)
 	}
-	wouldRevert := o.preview && o.settings > 0
+	wouldRevert := o.preview && o.revertedSettings > 0
 	if wouldRevert && u.options.By == "" {
 		fmt.Fprintln(u.s.Out, "If you have corrected a setting yourself since then, use --by.")
 	}
-	if plan.KnownFromNs != 0 && u.settings {
+	if plan.KnownFromNs != 0 && u.withSettings {
 		fmt.Fprintf(u.s.Out, "Changes of settings before %s are no longer known, and stay.\n",
 			dayAndTime(time.Unix(0, plan.KnownFromNs), time.Now()))
 	}
@@ -74,10 +79,11 @@ func (u *undo) undoSettings(ctx context.Context, o *outcome) error {
 const locksHint = `An undo does not revert changes of locks; "ozone admin locks list" shows who has made some.
 For a stolen key, run "ozone admin locks release ACCESS-KEY" within a day, and repeat the undo if it has failed.`
 
-// compareWithDeleted names the settings in which the bucket differs from the deleted one whose objects it is to get.
-// An attacker may have created it, so a difference is an error unless the administrator keeps the settings.
+// compareWithDeleted runs before a bucket gets the objects of a deleted one, and prints the settings in which the two
+// differ. An attacker may have created the present bucket, so a difference is an error unless the user accepts it.
 func (u *undo) compareWithDeleted(ctx context.Context) error {
 	const dryRun = true
+	// With options.DeletedID, UndoSettings only compares the two buckets.
 	found, err := u.store.UndoSettings(ctx, u.bucket.Ref(), u.options, dryRun)
 	if err != nil {
 		return err
@@ -90,7 +96,7 @@ func (u *undo) compareWithDeleted(ctx context.Context) error {
 	fmt.Fprintf(u.s.Out, "The deleted bucket has had other settings: %s.\n", strings.Join(found.Differing, ", "))
 	trusted := u.keepSettings
 	consent := "add --keep-settings"
-	if u.isUndelete() { // a merge has no such flag
+	if u.isUndelete() { // "undelete --merge" has no --keep-settings, so it asks
 		fmt.Fprintln(u.s.Out, "The present settings will apply to the restored objects, and may open them to others.")
 		trusted = u.confirm() == nil
 		consent = "answer 'yes'"
@@ -105,7 +111,7 @@ func (u *undo) compareWithDeleted(ctx context.Context) error {
 
 // countSetting adds the result of a step, and returns it in words.
 func (o *outcome) countSetting(step *ompb.SettingsUndo_Step) string {
-	o.namedSettings = true
+	o.namedSettings = true // keeps the report from saying "Nothing to undo"
 	if step.Stays != "" {
 		return "stays: " + step.Stays
 	}
@@ -113,7 +119,7 @@ func (o *outcome) countSetting(step *ompb.SettingsUndo_Step) string {
 		o.settingFailure = cmp.Or(o.settingFailure, err)
 		return "cannot be reverted: " + cli.OneLine(err.Error())
 	}
-	o.settings++
+	o.revertedSettings++
 	if o.preview {
 		return "would be reverted"
 	}
@@ -123,6 +129,7 @@ func (o *outcome) countSetting(step *ompb.SettingsUndo_Step) string {
 // printSettingChanges prints who has changed settings of the bucket, and returns the names of those settings.
 func (u *undo) printSettingChanges(ctx context.Context) (names []string, err error) {
 	const dryRun = true
+	// Without a point in time, UndoSettings only lists the users, each with its first change.
 	list, err := u.store.UndoSettings(ctx, u.bucket.Ref(), client.UndoOptions{}, dryRun)
 	for _, user := range slices.Backward(list.GetUsers()) {
 		fmt.Fprintf(u.s.Out, "Since %s, %s changed settings: %s.\n",
@@ -160,10 +167,12 @@ func survivesDeletion(setting string) bool {
 // confirmLaterSettings asks before an undeleted bucket gets objects of an earlier time. Its later settings may never
 // have applied to those objects, and could make them public.
 func (u *undo) confirmLaterSettings(ctx context.Context) error {
+	// The undo goes back only to just before the bucket was emptied, and not to an earlier time.
 	if u.options.At.Emptied {
 		return nil
 	}
 	changed, err := u.store.ChangedSettings(ctx, u.bucket.Ref(), u.options)
+	// The settings of replication do not come back with the bucket, so their changes do not matter.
 	if err != nil || !slices.ContainsFunc(changed, survivesDeletion) {
 		return err
 	}
@@ -173,7 +182,7 @@ func (u *undo) confirmLaterSettings(ctx context.Context) error {
 	}
 	// The undo ends here. These two fields only shape the command in the advice.
 	u.command = "ozone undo"
-	u.settings = true
+	u.withSettings = true
 	return ozerr.New(ozerr.Canceled, "the bucket is still empty. To revert its settings and restore its objects: %s",
 		u.commandLine(u.options))
 }

@@ -15,6 +15,7 @@ import (
 // checkUser returns an error if --by names nobody, so that a typo does not pass for a finished undo. It may read the
 // whole bucket, and is therefore only for an undo that has found nothing.
 func (u *undo) checkUser(ctx context.Context) error {
+	// These names need no search. "" means that --by is not given, and UserName("") is the name of anonymous callers.
 	known := []string{"", ompb.Root, ompb.UserName(""), ompb.LifecycleActor, client.Caller(ctx), u.bucket.Owner}
 	if slices.Contains(known, u.options.By) {
 		return nil
@@ -31,6 +32,7 @@ func (u *undo) checkUser(ctx context.Context) error {
 // isInIAM reports whether --by names an existing user or role.
 func (u *undo) isInIAM(ctx context.Context) (bool, error) {
 	if strings.HasPrefix(u.options.By, ompb.RolePrefix) {
+		// Version 0 asks for all documents. That of role/team/app is named role/app, without the role's path.
 		state, err := u.store.IAM(ctx, 0)
 		name := ompb.RolePrefix + path.Base(u.options.By)
 		return slices.ContainsFunc(state.Documents, func(d client.IAMDocument) bool { return d.Name == name }), err
@@ -42,8 +44,10 @@ func (u *undo) isInIAM(ctx context.Context) (bool, error) {
 	return err == nil, err
 }
 
+// hasChangedSettings reports whether the user of --by has changed a setting of the bucket.
 func (u *undo) hasChangedSettings(ctx context.Context) (bool, error) {
 	const dryRun = true
+	// Without a point in time, UndoSettings only lists the users, each with its first change.
 	list, err := u.store.UndoSettings(ctx, u.bucket.Ref(), client.UndoOptions{}, dryRun)
 	for _, user := range list.GetUsers() {
 		if user.First.User == u.options.By {
@@ -65,5 +69,6 @@ func (u *undo) hasChangedObjects(ctx context.Context) (bool, error) {
 			return found, err
 		}
 	}
-	return u.store.HasChangesBy(ctx, u.bucket.Ref(), 0, u.options.By)
+	const presentBucket = 0 // instead of the id of a deleted one
+	return u.store.HasChangesBy(ctx, u.bucket.Ref(), presentBucket, u.options.By)
 }

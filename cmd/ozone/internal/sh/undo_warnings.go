@@ -13,7 +13,7 @@ import (
 func (u *undo) printWarnings(warnings undowarning.List) {
 	for _, w := range warnings {
 		text := w.Kind.Text(u.options.By)
-		if w.Count > 0 {
+		if w.Count > 0 { // Count is the number of keys; a warning about the whole bucket has none
 			text += ": " + w.First
 		}
 		if w.Count > 1 {
@@ -26,7 +26,7 @@ func (u *undo) printWarnings(warnings undowarning.List) {
 // printNewerObjects warns of the folders that mix restored and newer objects, and names a command for each.
 func (u *undo) printNewerObjects(folders []undowarning.Folder) {
 	for _, folder := range folders {
-		if folder.Text() == "" {
+		if folder.Text() == "" { // the folder has no newer objects
 			continue
 		}
 		fmt.Fprintf(u.s.Out, "%s.\n%s.\n", cli.OneLine(folder.Text()), cli.OneLine(folder.Consequence()))
@@ -38,7 +38,9 @@ func (u *undo) printNewerObjects(folders []undowarning.Folder) {
 		fmt.Fprintf(u.s.Out, "To return %s to how it was, without the newer objects of any user: %s\n",
 			cli.OneLine(folder.Title()), u.commandWithPreview(exact))
 	}
-	if u.isFromList && len(folders) > 0 { // the files that a job wrote before its first deletion are not newer
+	// A period from the list begins at the first deletion. Files that the same job wrote before that do not count as
+	// newer, so the commands above would keep them.
+	if u.isFromList && len(folders) > 0 {
 		fmt.Fprintln(u.s.Out, "If a job wrote new files before it deleted the old ones, as a compaction does, "+
 			"use --exact with an --at from before that job.")
 	}
@@ -50,7 +52,8 @@ func (u *undo) commandWithPreview(o client.UndoOptions) string {
 	return other.commandLine(o)
 }
 
-// advice returns the text that follows a warning on the command line, or "".
+// advice returns what the user can do about a warning, or "". It is printed directly after the warning and its keys, to
+// which "them" refers, and so begins with a space or a newline.
 func (u *undo) advice(w undowarning.Warning) string {
 	switch w.Kind {
 	case undowarning.LockFile, undowarning.JobFile:
@@ -99,8 +102,11 @@ func alsoIgnoringPublicACLs(present *client.PublicAccessBlock) string {
 
 // adviceForChangedKeys names the narrowest undo that also reverts the later changes to the keys of a warning.
 func (u *undo) adviceForChangedKeys(w undowarning.Warning) string {
+	// Without By and Until, the undo covers all users until now.
 	ofAll := client.UndoOptions{At: u.options.At, Prefix: u.options.Prefix, Exact: u.options.Exact}
 	caution := "\nRead its preview: it reverts the changes of all users until now, also to other keys."
+	// If the warning is about one key (w.First), the command names only that key. That is impossible if the key has
+	// control characters, which OneLine escapes.
 	isPrintable := cli.OneLine(w.First) == w.First
 	if w.Count == 1 && isPrintable {
 		ofAll.Prefix = w.First
@@ -128,6 +134,7 @@ func (u *undo) findStaleTargets(ctx context.Context, warnings undowarning.List) 
 	if !warnings.Has(undowarning.LostDeletions) {
 		return nil, nil
 	}
+	// The warning does not say which target has missed them, so all targets are named.
 	targets, err := u.store.ListTargets(ctx, u.bucket.Ref())
 	for _, t := range targets {
 		names = append(names, cli.OneLine(t.URL+"/"+t.Bucket))

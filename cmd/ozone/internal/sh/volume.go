@@ -48,6 +48,7 @@ func newVolumeCreateCommand(s *cli.Session) *cobra.Command {
 				return err
 			}
 			_, err = c.SetQuota(ctx, client.UsageScope{Volume: a.Volume}, quota)
+			// Wrap returns nil if the quota is set.
 			return ozerr.Wrap(ozerr.CodeOf(err), err, "volume %s exists now, but without a quota", a.Volume)
 		}),
 	}
