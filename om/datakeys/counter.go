@@ -189,15 +189,16 @@ func (c *Counter) begin(changing bool, keyrings []string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	keysDiffer := len(keyrings) > 0 && !slices.Equal(keyrings, c.keyrings)
-	switch {
-	case c.wanted > c.finished, // a caller of Poll waits
-		c.begun > 0 && keysDiffer,              // the last count is outdated
-		changing && !time.Now().Before(c.next): // the regular count
-		c.begun++
-		c.keyrings = keyrings
-		return true
+	isAskedFor := c.wanted > c.finished // a caller of Poll waits
+	isOutdated := c.begun > 0 && keysDiffer
+	isScheduled := changing && !time.Now().Before(c.next)
+	isNeeded := isAskedFor || isOutdated
+	if !isNeeded && !isScheduled {
+		return false
 	}
-	return false
+	c.begun++
+	c.keyrings = keyrings
+	return true
 }
 
 // newRecord returns the request that records as many of the keys as fit. It is nil if nothing has changed, or

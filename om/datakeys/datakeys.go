@@ -59,10 +59,11 @@ func Page(tx *table.Txn, from *ompb.DataKeyPosition) *ompb.DataKeyPage {
 		}
 		more = rows.Next()
 	}
-	page.Next = &ompb.DataKeyPosition{Table: from.Table + 1, WrittenAfter: from.WrittenAfter}
+	page.Next = &ompb.DataKeyPosition{Table: from.Table, WrittenAfter: from.WrittenAfter}
 	if more {
-		page.Next.Table = from.Table
 		page.Next.Row = slices.Clone(rows.Key())
+	} else {
+		page.Next.Table++
 	}
 	return page
 }

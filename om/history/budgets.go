@@ -33,10 +33,11 @@ func (s *Service) keepBudgets(ctx context.Context, a agenda, bytes uint64) (more
 	// However small its quota, a bucket may keep an amount that is negligible for the store.
 	allowance := func(b bucket) uint64 { return max(b.quota, diskspace.Negligible(a.space.Capacity)) }
 	// A survey reads a whole history, so leave out the buckets that cannot exceed a budget.
-	buckets, err := s.byUnprotected(slices.DeleteFunc(slices.Clone(a.buckets), func(b bucket) bool {
+	candidates := slices.DeleteFunc(slices.Clone(a.buckets), func(b bucket) bool {
 		withinBudgets := bytes <= budget && b.Bytes <= allowance(b)
 		return b.Bytes == 0 || withinBudgets
-	}))
+	})
+	buckets, err := s.byUnprotected(candidates)
 	if err != nil {
 		return false, err
 	}

@@ -96,17 +96,9 @@ func (s *Service) thin(ctx context.Context, a agenda, b bucket, p pass, d *deman
 	op := &ompb.ExpireHistory{
 		From:        []byte(max(string(resume[p]), string(firstRemoval))),
 		ToIndex:     a.applied,
-		WrittenFrom: max(b.firstRecent, a.oldUpTo+1), // spares the originals, and all that may be older than a day
+		WrittenFrom: firstEvictableWrite(a, b, p),
 		MaxLifeNs:   int64(p.maxLife),
 		KeepUndone:  !p.undone,
-	}
-	if b.disposable {
-		// A young fork with an expiry has only recent copies, although they have the dates of the source. So nothing is
-		// spared. The value is 1 because 0 would turn thinning off.
-		op.WrittenFrom = 1
-	} else if p.young {
-		// This pass also evicts originals, and spares only what may be older than a day.
-		op.WrittenFrom = a.oldUpTo + 1
 	}
 	var next uint64
 	err = s.node.View(func(tx *table.Txn) error {
@@ -128,6 +120,21 @@ func (s *Service) thin(ctx context.Context, a agenda, b bucket, p pass, d *deman
 		resume[p] = table.RemovalKey(b.id, a.applied+1, 0)
 	}
 	return stop, nil
+}
+
+// firstEvictableWrite returns a raft index. The pass spares all versions that were written before it.
+func firstEvictableWrite(a agenda, b bucket, p pass) uint64 {
+	switch {
+	case b.disposable:
+		// A young fork with an expiry has only recent copies, although they have the dates of the source. So nothing is
+		// spared. The value is 1 because 0 would turn thinning off.
+		return 1
+	case p.young:
+		// Spare only what may be older than a day.
+		return a.oldUpTo + 1
+	}
+	// Also spare the originals: what the bucket had before its first removal of the last day.
+	return max(b.firstRecent, a.oldUpTo+1)
 }
 
 // drop sets the bucket and the limit in op, executes op, and subtracts the evicted amount from the demand. stop is true

@@ -114,18 +114,26 @@ func (s *Service) evictForSpace(ctx context.Context, a agenda, d *demand, capaci
 	if more, err = s.dropYoung(ctx, a, buckets, d); more || err != nil {
 		return more, err
 	}
-	// Nothing else may be evicted, although the demand is not met.
-	staysFull := a.space.Free+a.space.Coming+d.freed == 0
-	if !d.rows && staysFull { // the last measurement may still promise evictable space
+	s.noteUnmetDemand(a.space, d, buckets)
+	return false, nil
+}
+
+// noteUnmetDemand records that space is still short, although nothing more may be evicted from the buckets.
+func (s *Service) noteUnmetDemand(space Space, d *demand, buckets []bucket) {
+	if d.rows { // om's disk is short, so the space of the datanodes does not matter
+		s.noteHeld(buckets)
+		return
+	}
+	staysFull := space.Free+space.Coming+d.freed == 0
+	if staysFull { // the last measurement may still promise evictable space
 		s.evictable.Store(0)
 	}
-	// If enough space is free or on its way, the demand was only a precaution. No bucket is then reported as holding on
-	// to its history.
-	if !d.rows && a.space.expected() >= a.space.KeptFree() {
-		buckets = nil
+	if space.expected() >= space.KeptFree() {
+		// Enough space is free or on its way. The demand was only a precaution, so no bucket is reported.
+		s.noteHeld(nil)
+	} else {
+		s.noteHeld(buckets)
 	}
-	s.noteHeld(buckets)
-	return false, nil
 }
 
 // dropYoung is the last resort of eviction. It drops originals (what a bucket had before its recent removals) that are

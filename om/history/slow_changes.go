@@ -46,12 +46,15 @@ func (s slowChanges) sums(since int64) []*ompb.ChangeSet {
 	maps.DeleteFunc(s, func(_ userHour, a *ompb.ChangeSet) bool { return a.LastNs < since })
 	users := map[string]*ompb.ChangeSet{}
 	for id, a := range s {
-		sum := cmp.Or(users[id.user], &ompb.ChangeSet{User: id.user, FirstNs: a.FirstNs})
+		sum := users[id.user]
+		if sum == nil {
+			sum = &ompb.ChangeSet{User: id.user, FirstNs: a.FirstNs}
+			users[id.user] = sum
+		}
 		sum.FirstNs = min(sum.FirstNs, a.FirstNs)
+		sum.LastNs = max(sum.LastNs, a.LastNs)
 		sum.Deleted += a.Deleted
 		sum.Overwritten += a.Overwritten
-		users[id.user] = sum
-		sum.LastNs = max(sum.LastNs, a.LastNs)
 		sum.Bytes += a.Bytes
 	}
 	return slices.SortedFunc(maps.Values(users), func(a, b *ompb.ChangeSet) int { return cmp.Compare(a.User, b.User) })

@@ -61,14 +61,15 @@ func (s *Service) ReleaseLocks(ctx context.Context, req *ompb.Request) (*ompb.Re
 			Str("locked_by_key", op.AccessKey).Str("locked_by_user", op.User).
 			Strs("names", names).Str("decision", decision).Msg("audit")
 	}
-	// A store may forbid releases. Counting is allowed even then, so the other cases replace this error.
-	err := s.checkMayRelease()
-	switch {
-	case err != nil && !r.onlyCounts():
+	// A store may forbid releases. Counting is allowed even then.
+	if err := s.checkMayRelease(); err != nil && !r.onlyCounts() {
 		audit("denied", nil)
-	case op.DeletedId != 0:
+		return r.result, err
+	}
+	var err error
+	if op.DeletedId != 0 {
 		err = s.inDeletedBucket(op.DeletedId, r.plan)
-	default:
+	} else {
 		err = s.inBucket(op.Ref, r.plan)
 	}
 	if err != nil {
@@ -269,27 +270,29 @@ func visitPage(tx *table.Txn, bucket uint64, from []byte, visit func(v *ompb.Key
 	if len(from) == 0 {
 		from = []byte{0}
 	}
-	const past = 2                                                     // the number of table.Past, which is the last
+	tableNumber := from[0]
+	firstRow := from[1:]
 	tables := []table.KeyTable{table.Keys, table.Versions, table.Past} // in the order in which clients move versions
-	rows := tables[min(from[0], past)]
+	const pastTable = 2
+	rows := tables[min(tableNumber, pastTable)]
 	it := rows.Iter(tx, table.U64(bucket))
 	defer it.Close()
 	examined := 0
-	for ok := it.Seek(append(table.U64(bucket), from[1:]...)); ok; ok = it.Next() {
+	for ok := it.Seek(append(table.U64(bucket), firstRow...)); ok; ok = it.Next() {
 		v := rows.Brief(tx, it.Key()) // nil after an error of the storage
 		var pastRow []byte
-		if from[0] >= past {
+		if tableNumber >= pastTable {
 			pastRow = bytes.Clone(it.Key())
 		}
 		examined++
 		goOn := v != nil && visit(v, pastRow)
 		if !goOn || examined == maxExamined {
 			// The row key loses its bucket id, and the zero byte makes the next page begin after this row.
-			return slices.Concat(from[:1], it.Key()[8:], []byte{0})
+			return slices.Concat([]byte{tableNumber}, it.Key()[8:], []byte{0})
 		}
 	}
-	if from[0] < past {
-		return []byte{from[0] + 1}
+	if tableNumber < pastTable {
+		return []byte{tableNumber + 1}
 	}
 	return nil
 }

@@ -87,16 +87,18 @@ func blockingAll(blocks ...*ompb.PublicAccessBlock) *ompb.PublicAccessBlock {
 func (s *Service) UndoSettings(ctx context.Context, req *ompb.Request) (*ompb.SettingsUndo, error) {
 	r := req.GetUndoSettings()
 	p := &settingsPlan{SettingsUndo: &ompb.SettingsUndo{}, request: r}
-	if r.DeletedId != 0 {
+	var err error
+	switch {
+	case r.DeletedId != 0:
 		return p.SettingsUndo, s.inBucket(r.Ref, p.addDifferences)
-	}
-	plan := p.addSteps
-	if r.Setting != "" {
-		plan = p.addNamedStep
-	} else if r.At == nil {
+	case r.Setting != "":
+		err = s.inBucket(r.Ref, p.addNamedStep)
+	case r.At != nil:
+		err = s.inBucket(r.Ref, p.addSteps)
+	default:
 		return p.SettingsUndo, s.inBucket(r.Ref, p.addUsers)
 	}
-	if err := s.inBucket(r.Ref, plan); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	for _, step := range p.steps {
@@ -245,6 +247,13 @@ func (p *settingsPlan) stepFor(tx *table.Txn, name string) step {
 			changedAgain = true
 		}
 	}
+	return p.restrictStep(s, hasSelected, changedAgain)
+}
+
+// restrictStep limits a step to what this undo may do. If the setting must not be reverted, Stays gets the reason.
+// hasSelected says that --by and --until select a change of the setting. changedAgain says that an unselected change
+// has followed.
+func (p *settingsPlan) restrictStep(s step, hasSelected, changedAgain bool) step {
 	at := p.request.At.GetTimeNs()
 	unlocks := s.to.GetProperty().GetNoObjectLock()
 	switch {

@@ -88,22 +88,8 @@ func checkAppend(b *ompb.BucketInfo, k *ompb.KeyInfo, r *ompb.CommitKey) error {
 // addPart makes p the last part of k, and returns the parts to add. The first append to an object from a single PUT
 // adds two parts: the original content and p.
 func addPart(k *ompb.KeyInfo, p *ompb.Part) (added []*ompb.Part, err error) {
-	// k.Appends has the number of parts and the state of the ETag's hash. The first append computes them from the
-	// existing content, and later ones only continue them.
 	if k.Appends == nil {
-		if len(k.Parts) == 0 && k.Size > 0 {
-			added = []*ompb.Part{{
-				Number: 1, Size: k.Size, Etag: k.Etag, Checksums: k.Checksums, Salt: k.Encryption.GetSalt(),
-				ForeignEtag: k.ForeignEtag,
-			}}
-		}
-		// A checksum of checksums cannot be continued, so it is replaced by the CRC of the whole content, if any.
-		isComposite := func(s *ompb.Checksum) bool { return s.Type == partsums.Composite }
-		if slices.ContainsFunc(k.Checksums, isComposite) {
-			k.Checksums = partsums.Join(k.Checksums, k.Parts...)
-		}
-		k.Appends = &ompb.Appends{}
-		if _, err := partsums.ExtendETag(k.Appends, slices.Concat(k.Parts, added)...); err != nil {
+		if added, err = prepareFirstAppend(k); err != nil {
 			return nil, err
 		}
 	}
@@ -116,6 +102,25 @@ func addPart(k *ompb.KeyInfo, p *ompb.Part) (added []*ompb.Part, err error) {
 	k.Size += p.Size
 	k.Etag, err = partsums.ExtendETag(k.Appends, p)
 	return append(added, p), err
+}
+
+// prepareFirstAppend computes k.Appends from the existing content: the number of parts, and the state of the ETag's
+// hash. Later appends only continue them. An object from a single PUT has no parts, so its content is added as part 1.
+func prepareFirstAppend(k *ompb.KeyInfo) (added []*ompb.Part, err error) {
+	if len(k.Parts) == 0 && k.Size > 0 {
+		added = []*ompb.Part{{
+			Number: 1, Size: k.Size, Etag: k.Etag, Checksums: k.Checksums, Salt: k.Encryption.GetSalt(),
+			ForeignEtag: k.ForeignEtag,
+		}}
+	}
+	// A checksum of checksums cannot be continued, so it is replaced by the CRC of the whole content, if any.
+	isComposite := func(s *ompb.Checksum) bool { return s.Type == partsums.Composite }
+	if slices.ContainsFunc(k.Checksums, isComposite) {
+		k.Checksums = partsums.Join(k.Checksums, k.Parts...)
+	}
+	k.Appends = &ompb.Appends{}
+	_, err = partsums.ExtendETag(k.Appends, slices.Concat(k.Parts, added)...)
+	return added, err
 }
 
 // withoutAppends truncates k to its content at the raft index at, and returns k, which must have all its

@@ -157,7 +157,7 @@ func (c *call) releaseBlocks(r *ompb.ReleaseBlocks) (*ompb.Response, error) {
 		if _, known := c.blockRow(id); known || Container(c.tx, id.container) == nil {
 			continue
 		}
-		c.putBlockRow(id, blockRow{0, b.BlockLength, b.Crc32C})
+		c.putBlockRow(id, blockRow{refs: 0, length: b.BlockLength, crc: b.Crc32C})
 		c.free(id, b.BlockLength)
 	}
 	return nil, nil

@@ -36,6 +36,12 @@ func (c *call) reserveMoves(n int) error {
 	return nil
 }
 
+// beginNextItem makes reserveMoves treat the next key or version like a request of its own. Without it, the first
+// request of a raft entry could exceed MaxMoved with all its items, and not only with the first one.
+func (c *call) beginNextItem() {
+	c.moved = 0
+}
+
 func (c *call) charge(n int) {
 	c.moved += n
 	c.tx.Charge(c.index, n)

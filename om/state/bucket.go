@@ -318,9 +318,14 @@ func (c *call) s3Buckets(r *ompb.ListBuckets, add func(*ompb.BucketInfo) bool) {
 			return
 		}
 	}
-	if rest == "" {
-		return
+	if rest != "" {
+		c.s3BucketsOfOwner(r, rest, add)
 	}
+}
+
+// s3BucketsOfOwner calls add for the S3 buckets that may belong to r.Owner, until add returns false. It goes in name
+// order, and begins at the name from. For speed, it searches the rows for the owner without decoding them.
+func (c *call) s3BucketsOfOwner(r *ompb.ListBuckets, from string, add func(*ompb.BucketInfo) bool) {
 	// The row of each of the owner's buckets contains the encoded field Owner. add sorts out false matches.
 	field, _ := proto.Marshal(&ompb.BucketInfo{Owner: r.Owner}) // after an error, all rows match
 	owned := map[string]bool{}
@@ -329,7 +334,7 @@ func (c *call) s3Buckets(r *ompb.ListBuckets, add func(*ompb.BucketInfo) bool) {
 			owned[string(key)] = true
 		}
 	}
-	for s3Name, target := range table.S3Names.Scan(c.tx, []byte(r.Prefix), []byte(rest)) {
+	for s3Name, target := range table.S3Names.Scan(c.tx, []byte(r.Prefix), []byte(from)) {
 		volume, name := ompb.ParseS3Target(string(s3Name), target)
 		if owned[string(table.BucketKey(volume, name))] && !add(c.bucketRow(volume, name)) {
 			return

@@ -191,22 +191,28 @@ func (c *call) stamp(b *ompb.BucketInfo, why cause, e *edit, newest *ompb.KeyInf
 		v.WrittenIndex = c.index
 		v.WrittenNs = c.latestNow()
 	}
-	// OrderNs sorts the versions of a key. A copy from another store sorts by its original date.
-	v.OrderNs = c.now()
-	if v.Imported {
-		v.OrderNs = v.ModifiedNs
-	}
-	if !e.byDate {
-		// v must become the newest version, whatever the clocks say. The date of the newest version counts too, because
-		// an append raises the date but not the order.
-		v.OrderNs = max(v.OrderNs, newest.GetOrderNs()+1, newest.GetModifiedNs()+1, e.afterNs+1)
-	}
+	v.OrderNs = c.orderNsOfNew(e, newest)
 	if why.replicates && c.replicatesVersions(b) { // targets sort versions by date, and must find the same order
 		v.ModifiedNs = v.OrderNs
 	}
 	if e.getsID {
 		v.VersionId = c.freeVersionID(b, v)
 	}
+}
+
+// orderNsOfNew returns the time by which e.new sorts among the versions of its key. newest is the key's newest version
+// so far, or nil.
+func (c *call) orderNsOfNew(e *edit, newest *ompb.KeyInfo) int64 {
+	date := c.now()
+	if e.new.Imported { // a copy from another store has its original date
+		date = e.new.ModifiedNs
+	}
+	if e.byDate {
+		return date
+	}
+	// e.new must become the newest version, whatever the clocks say. The date of the newest version counts too,
+	// because an append raises the date but not the order.
+	return max(date, newest.GetOrderNs()+1, newest.GetModifiedNs()+1, e.afterNs+1)
 }
 
 // beginPeriod records in v that this request makes it the current version.

@@ -30,13 +30,7 @@ const (
 // addToSeries adds a removal to the series of its user.
 func addToSeries(list *ompb.ChangeSetList, r removal) {
 	change := r.asChangeSet()
-	list.Open = slices.DeleteFunc(list.Open, func(s *ompb.Series) bool {
-		hasEnded := change.FirstNs-s.Whole.LastNs > int64(seriesPause)
-		if hasEnded {
-			endSeries(list, s)
-		}
-		return hasEnded
-	})
+	endIdleSeries(list, change.FirstNs)
 	// The user's series moves to the end of the list. So the first series is the one that has been idle longest, and
 	// ends early if the list is full.
 	s := &ompb.Series{}
@@ -50,6 +44,17 @@ func addToSeries(list *ompb.ChangeSetList, r removal) {
 	list.Open = append(list.Open, s)
 	s.Whole = extended(s.Whole, change)
 	addToBurst(list, s, change)
+}
+
+// endIdleSeries ends each open series that has paused for longer than seriesPause, and takes it out of list.Open.
+func endIdleSeries(list *ompb.ChangeSetList, nowNs int64) {
+	list.Open = slices.DeleteFunc(list.Open, func(s *ompb.Series) bool {
+		hasEnded := nowNs-s.Whole.LastNs > int64(seriesPause)
+		if hasEnded {
+			endSeries(list, s)
+		}
+		return hasEnded
+	})
 }
 
 // addToBurst detects bursts: burstRate deletions, or as many overwrites, within one second. A change waits in s.Waiting

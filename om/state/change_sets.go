@@ -77,7 +77,7 @@ func FindChangeSets(tx *table.Txn, bucket uint64, list *ompb.ChangeSetList,
 				each(r, index, rm.row())
 			}
 		}
-		list.Next = append(append(list.Next[:0], row...), 0) // the smallest row key after row
+		list.Next = rowKeyAfter(append(list.Next[:0], row...))
 	}
 	forgetSmallChangeSets(list, ompb.LatestChangeSets+ompb.LargestChangeSets)
 }

@@ -83,7 +83,7 @@ func stage(state dnpb.ContainerState) int {
 
 func (c *call) listContainers(r *ompb.ListContainers) (*ompb.Response, error) {
 	list := &ompb.ContainerList{}
-	from := append(table.U64(r.After), 0) // the smallest row key after r.After
+	from := rowKeyAfter(table.U64(r.After))
 	rows := table.Containers.Scan(c.tx, nil, from)
 	list.Containers, list.Truncated = firstRows(rows, pageSize(r.Limit))
 	return &ompb.Response{Result: &ompb.Response_Containers{Containers: list}}, nil

@@ -19,8 +19,8 @@ func (c *call) deleteKeys(b *ompb.BucketInfo, r *ompb.DeleteKeys) (*ompb.Respons
 	out := &ompb.DeleteResults{}
 	for _, d := range r.Keys {
 		result := &ompb.DeleteResult{}
-		// Each key counts as a request of its own towards MaxMoved, the limit of blocks per raft entry.
-		c.moved = 0
+		// A raft entry may change only MaxMoved blocks, and that is checked for each item.
+		c.beginNextItem()
 		switch {
 		case errors.Is(err, ozerr.Unavailable): // the error of the previous key applies to this one too
 		case r.Lifecycle && c.awaitsReplication(b, d):

@@ -59,8 +59,8 @@ func (e *Emptying) Step(tx *table.Txn, now time.Time) error {
 	c.markIncomplete(b, Snapshots(tx, b.Id))
 	for i, row := range rows {
 		s.from = row
-		// Each row counts as a request of its own towards MaxMoved, the limit of blocks per transaction.
-		c.moved = 0
+		// A raft entry may change only MaxMoved blocks, and that is checked for each item.
+		c.beginNextItem()
 		err := s.remove(c, b, row)
 		if errors.Is(err, ozerr.Unavailable) && i > 0 { // MaxMoved is reached; the next step begins with this row
 			break
@@ -68,7 +68,7 @@ func (e *Emptying) Step(tx *table.Txn, now time.Time) error {
 		if err != nil {
 			return cmp.Or(tx.Err(), err)
 		}
-		s.from = append(row, 0) // the smallest row key after row
+		s.from = rowKeyAfter(row)
 	}
 	return tx.Err()
 }

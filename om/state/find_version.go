@@ -126,7 +126,7 @@ func (c *call) isNewest(b *ompb.BucketInfo, v *ompb.KeyInfo) bool {
 func (c *call) nextOlder(b *ompb.BucketInfo, v *ompb.KeyInfo) *ompb.KeyInfo {
 	it := table.Versions.Iter(c.tx, table.VersionsKey(b.Id, v.Key))
 	defer it.Close()
-	if !it.Seek(append(versionRow(b, v.Key, orderOf(v)), 0)) {
+	if !it.Seek(rowKeyAfter(versionRow(b, v.Key, orderOf(v)))) {
 		return nil
 	}
 	return table.Versions.DecodeHead(it)

@@ -170,8 +170,8 @@ func (c *call) copyPage(b *ompb.BucketInfo, limit int) bool {
 		if key == "" {
 			return true
 		}
-		// Each key counts as a request of its own towards MaxMoved, the limit of blocks per raft entry.
-		c.moved = 0
+		// A raft entry may change only MaxMoved blocks, and that is checked for each item.
+		c.beginNextItem()
 		v := w.take(key)
 		// Skip keys that the forked state does not have, and keys that were copied early because a client changed them.
 		if v != nil && c.isOnlyInSource(b, key) {

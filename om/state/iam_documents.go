@@ -181,10 +181,15 @@ func (c *call) getIAM(r *ompb.GetIAM) (*ompb.Response, error) {
 		Recovery: Recovery(c.tx),
 		Complete: r.After == 0 || !changesAreKnown,
 	}
-	resp := &ompb.Response{Result: &ompb.Response_Iam{Iam: response}}
-	if r.After == head.Version {
-		return resp, nil
+	if r.After != head.Version {
+		c.addIAMPage(response, head, r)
 	}
+	return &ompb.Response{Result: &ompb.Response_Iam{Iam: response}}, nil
+}
+
+// addIAMPage adds the deletions and a page of the changed documents after the version r.After to the response. A
+// Complete response gets a page of all documents instead. Secrets are left out.
+func (c *call) addIAMPage(response *ompb.IAMState, head *ompb.IAMHead, r *ompb.GetIAM) {
 	for _, d := range head.Deletions {
 		if !response.Complete && d.Version > r.After {
 			response.Deleted = append(response.Deleted, d.Name)
@@ -205,5 +210,4 @@ func (c *call) getIAM(r *ompb.GetIAM) (*ompb.Response, error) {
 		}
 		response.Documents = append(response.Documents, d)
 	}
-	return resp, nil
 }

@@ -52,7 +52,7 @@ func firstUpload(bucket uint64, r *ompb.ListUploads) []byte {
 	if !hasID || skipsCommonPrefix {
 		return table.NamePrefix(bucket, start)
 	}
-	return append(table.UploadKey(bucket, r.AfterKey, id), 0)
+	return rowKeyAfter(table.UploadKey(bucket, r.AfterKey, id))
 }
 
 // splitUploadRow returns the key and the upload id in the row key of an upload.

@@ -44,7 +44,7 @@ func (w *versionWalk) seekOlder(key string, o order) {
 	if hasCurrent && !orderOf(table.Keys.DecodeHead(w.keys)).older(o) {
 		w.inKeys = w.keys.Next()
 	}
-	w.inOlder = w.older.Seek(append(versionRow(w.bucket, key, o), 0))
+	w.inOlder = w.older.Seek(rowKeyAfter(versionRow(w.bucket, key, o)))
 }
 
 // key returns the key of the next version, "" at the end.
@@ -68,24 +68,25 @@ func (w *versionWalk) current() bool {
 
 // take returns the next version and advances.
 func (w *versionWalk) take() (v *ompb.KeyInfo) {
-	// The walk merges current and noncurrent versions. Choose the iterator whose row comes next.
-	from := table.Keys
-	it := w.keys
-	atRow := &w.inKeys
-	if !w.current() {
-		from = table.Versions
-		it = w.older
-		atRow = &w.inOlder
-	}
-	if w.metadata {
-		v = from.DecodeMeta(it)
+	// The walk merges two tables: the current versions, and the older ones.
+	if w.current() {
+		v = w.decode(table.Keys, w.keys)
+		w.inKeys = w.keys.Next()
 	} else {
-		v = from.DecodeHead(it)
+		v = w.decode(table.Versions, w.older)
+		w.inOlder = w.older.Next()
 	}
-	*atRow = it.Next()
 	v.Latest = v.Key != w.last // the versions of a key come newest first
 	w.last = v.Key
 	return v
+}
+
+// decode returns the version under the iterator, with its metadata if the walk asks for that.
+func (w *versionWalk) decode(rows table.KeyTable, it *table.Iter) *ompb.KeyInfo {
+	if w.metadata {
+		return rows.DecodeMeta(it)
+	}
+	return rows.DecodeHead(it)
 }
 
 // listVersions lists all versions and delete markers. In a bucket without versioning, each key

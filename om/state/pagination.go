@@ -67,5 +67,10 @@ func afterName(name string) string {
 	return name + "\x00"
 }
 
+// rowKeyAfter returns the smallest row key that sorts after row. Like append, it may reuse the memory of row.
+func rowKeyAfter(row []byte) []byte {
+	return append(row, 0)
+}
+
 // afterPrefix returns a name that sorts directly after all keys with a prefix. Keys are UTF-8, which has no 0xFF.
 func afterPrefix(prefix string) string { return prefix + "\xff" }

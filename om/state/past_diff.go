@@ -22,13 +22,12 @@ func (c *call) diffKeys(b *ompb.BucketInfo, r *ompb.DiffKeys) (*ompb.Response, e
 	limit := pageSize(r.Limit)
 	for examined := 0; ; examined++ {
 		key := firstKey(walks[0].key(), walks[1].key())
-		// Both walks have ended, so there is no next page.
-		if key == "" {
+		if key == "" { // both walks have ended, so there is no next page
 			diff.Next = ""
+			break
 		}
-		pageIsFull := examined == maxExamined || len(diff.Changes) == limit
-		if key == "" || pageIsFull {
-			return &ompb.Response{Result: &ompb.Response_Diff{Diff: diff}}, nil
+		if examined == maxExamined || len(diff.Changes) == limit {
+			break
 		}
 		from := walks[0].take(key)
 		to := walks[1].take(key)
@@ -38,4 +37,5 @@ func (c *call) diffKeys(b *ompb.BucketInfo, r *ompb.DiffKeys) (*ompb.Response, e
 		}
 		diff.Next = key
 	}
+	return &ompb.Response{Result: &ompb.Response_Diff{Diff: diff}}, nil
 }

@@ -34,57 +34,73 @@ func NextRemoval(tx *table.Txn, bucket uint64, from []byte) uint64 {
 	return 0
 }
 
-// expireHistory drops a page of past versions in the order of their removal, up to r.ToIndex. It has two modes.
-// Ordinary expiry drops all versions, and stores its progress in h.SweptTo. Thinning frees space early: it spares
-// versions written before r.WrittenFrom, and the leader remembers its progress. Both modes skip what a snapshot or a
-// fork has pinned.
+// expireHistory drops a page of past versions in the order of their removal, up to r.ToIndex. With r.WrittenFrom, it
+// thins the history to free space early. Otherwise the oldest versions expire.
 func (c *call) expireHistory(r *ompb.ExpireHistory) (*ompb.Response, error) {
 	out := &ompb.Dropped{}
 	h := table.Histories.Get(c.tx, table.U64(r.BucketId))
 	if h == nil {
 		return droppedResponse(out), nil
 	}
-	thins := r.WrittenFrom > 0
-	from := h.SweptTo
-	if thins {
-		from = r.From
+	if r.WrittenFrom > 0 {
+		c.thinPage(h, r, out)
+	} else {
+		c.expirePage(h, r, out)
 	}
+	c.putOrDeleteHistory(r.BucketId, h)
+	return droppedResponse(out), nil
+}
+
+// expirePage drops a page of the oldest past versions, and counts them in out. It keeps what a snapshot or a fork has
+// pinned. h.SweptTo stores where the next page begins.
+func (c *call) expirePage(h *ompb.BucketHistory, r *ompb.ExpireHistory, out *ompb.Dropped) {
 	// One removal more than a page is read, because the response names the beginning of the next page.
-	for i, rm := range slices.Collect(removals(c.tx, r.BucketId, from, r.ToIndex, dropPage+1)) {
-		var v *ompb.KeyInfo // only thinning depends on the version itself
-		if thins {
-			v = table.Past.Head(c.tx, rm.row())
-		}
+	for i, rm := range slices.Collect(removals(c.tx, r.BucketId, h.SweptTo, r.ToIndex, dropPage+1)) {
 		if i == dropPage || hasDroppedEnough(r, out) {
 			out.Next = rm.removalRow()
-			break
+			return
 		}
-		if rm.pinned(h) {
+		if rm.pinned(h) || isSpared(r, rm, nil) { // nil: only thinning reads the version itself
 			out.Kept++
-		} else if isSpared(r, rm, v) {
+		} else {
+			if dropped := c.drop(h, rm.pastVersion, out); !dropped { // the raft entry is full
+				out.Next = rm.removalRow()
+				return
+			}
+			noteLostStates(h, rm.removed.index, rm.TimeNs)
+		}
+		h.SweptTo = rowKeyAfter(rm.removalRow())
+	}
+}
+
+// thinPage evicts a page of past versions early, and counts them in out. It keeps what a snapshot or a fork has
+// pinned, and what the filters of r spare. The leader remembers the progress, and sends it in r.From.
+func (c *call) thinPage(h *ompb.BucketHistory, r *ompb.ExpireHistory, out *ompb.Dropped) {
+	// One removal more than a page is read, because the response names the beginning of the next page.
+	for i, rm := range slices.Collect(removals(c.tx, r.BucketId, r.From, r.ToIndex, dropPage+1)) {
+		v := table.Past.Head(c.tx, rm.row())
+		if i == dropPage || hasDroppedEnough(r, out) {
+			out.Next = rm.removalRow()
+			return
+		}
+		switch {
+		case rm.pinned(h):
+			out.Kept++
+		case isSpared(r, rm, v):
 			out.Kept++
 			// A version that is spared for its age can still lose the bytes that were appended recently.
 			if losesAppends(r, rm, v) {
 				c.dropAppends(h, rm, r.WrittenFrom, out)
 			}
-		} else {
+		default:
 			if dropped := c.drop(h, rm.pastVersion, out); !dropped { // the raft entry is full
 				out.Next = rm.removalRow()
-				break
+				return
 			}
-			if thins {
-				noteThinned(h, rm, v.GetWrittenIndex())
-				c.noteLossForUndo(h, rm, v)
-			} else {
-				noteLostStates(h, rm.removed.index, rm.TimeNs)
-			}
-		}
-		if !thins {
-			h.SweptTo = append(rm.removalRow(), 0)
+			noteThinned(h, rm, v.GetWrittenIndex())
+			c.noteLossForUndo(h, rm, v)
 		}
 	}
-	c.putOrDeleteHistory(r.BucketId, h)
-	return droppedResponse(out), nil
 }
 
 func hasDroppedEnough(r *ompb.ExpireHistory, out *ompb.Dropped) bool {
@@ -118,8 +134,8 @@ func (c *call) dropAppends(h *ompb.BucketHistory, rm removal, from uint64, out *
 	}
 	whole := table.Past.Get(c.tx, rm.row())
 	v := withoutAppends(proto.CloneOf(whole), from-1)
-	// Each version counts as a request of its own towards the limit of blocks that one raft entry may change.
-	c.moved = 0
+	// A raft entry may change only MaxMoved blocks, and that is checked for each item.
+	c.beginNextItem()
 	// Give up if there is nothing to cut off, or if the raft entry is full.
 	if v.Size == whole.Size || c.reserveMoves(len(whole.Blocks)) != nil {
 		return
@@ -308,8 +324,8 @@ func (c *call) drop(h *ompb.BucketHistory, p pastVersion, out *ompb.Dropped) boo
 		c.tx.Corrupt("a soft-deleted object is missing")
 		return false
 	}
-	// Each version counts as a request of its own towards MaxMoved, the limit of blocks per raft entry.
-	c.moved = 0
+	// A raft entry may change only MaxMoved blocks, and that is checked for each item.
+	c.beginNextItem()
 	if c.reserveMoves(len(v.Blocks)) != nil {
 		return false
 	}

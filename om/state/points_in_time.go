@@ -73,11 +73,12 @@ func (c *call) resolve(b *ompb.BucketInfo, at *ompb.At) (uint64, error) {
 	case at.GetIndex() > index:
 		// resolveWhatIsLeft has lowered the requested index to the newest one, so that state does not exist yet.
 		return 0, ozerr.New(ozerr.InvalidRequest, "@%d is in the future", at.GetIndex())
-	case !incomplete || at.GetSnapshot() != "": // a snapshot lacks only objects that were purged on purpose
-		return index, nil
+	case incomplete && at.GetSnapshot() == "": // a snapshot passes: it lacks only what was purged on purpose
+		return 0, ozerr.New(ozerr.HistoryExpired, "space was short, so the history of bucket %s is complete only "+
+			`from %s on; "ozone undo" brings back what is left of earlier times`,
+			b.Name, formatNS(c.history(b).ThinnedNs))
 	}
-	return 0, ozerr.New(ozerr.HistoryExpired, "space was short, so the history of bucket %s is complete only "+
-		`from %s on; "ozone undo" brings back what is left of earlier times`, b.Name, formatNS(c.history(b).ThinnedNs))
+	return index, nil
 }
 
 // checkInWindow returns an error if the point in time at precedes the creation of the bucket or lies

@@ -201,28 +201,34 @@ func (c *call) markExisting(t *ompb.ReplicationTarget) {
 		cursor.OrderNs = v.OrderNs
 		cursor.Serial = v.Serial
 		cursor.DateNs = cmp.Or(row.DateNs, v.ModifiedNs)
-		anyTags := v.DeleteMarker // a marker has no tags, so filters by tags do not apply
-		rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), anyTags)
-		// A version that was written after the rule began was queued when it was written.
-		existing := rule.GetScanning() && v.Generation <= rule.Since
-		if !existing {
-			continue
-		}
-		isReplica := v.Imported && v.Replicated
-		// A version that replication has brought here may be a stale copy from this very target. Only a resync sends
-		// it.
-		if isReplica && !t.Resyncing {
-			t.LeftOut++
-			continue
-		}
-		wanted := t.Address.Versions || isNewest
-		// A scan deletes nothing: where this bucket has a delete marker, an unversioned target may have its own object.
-		if v.DeleteMarker {
-			wanted = t.Address.Versions && rule.DeleteMarkers
-		}
-		if wanted {
-			c.mark(t, v, row)
-		}
+		c.queueScanned(t, v, row, isNewest)
+	}
+}
+
+// queueScanned queues row for the existing version v, if the target should get v. isNewest says whether v is the
+// newest version of its key.
+func (c *call) queueScanned(t *ompb.ReplicationTarget, v *ompb.KeyInfo, row *ompb.Unsent, isNewest bool) {
+	anyTags := v.DeleteMarker // a marker has no tags, so filters by tags do not apply
+	rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), anyTags)
+	// A version that was written after the rule began was queued when it was written.
+	existing := rule.GetScanning() && v.Generation <= rule.Since
+	if !existing {
+		return
+	}
+	isReplica := v.Imported && v.Replicated
+	// A version that replication has brought here may be a stale copy from this very target. Only a resync sends
+	// it.
+	if isReplica && !t.Resyncing {
+		t.LeftOut++
+		return
+	}
+	wanted := t.Address.Versions || isNewest
+	// A scan deletes nothing: where this bucket has a delete marker, an unversioned target may have its own object.
+	if v.DeleteMarker {
+		wanted = t.Address.Versions && rule.DeleteMarkers
+	}
+	if wanted {
+		c.mark(t, v, row)
 	}
 }
 

@@ -144,8 +144,9 @@ func (c *call) withBacklog(t *ompb.ReplicationTarget) *ompb.ReplicationTarget {
 	// Both sides are raft indexes: t.Id is where the target was added, and ThinnedUnsent is the last deletion that was
 	// evicted from the history without having been sent. No undo can send that deletion any more.
 	t.LostDeletions = t.Id < table.Histories.Get(c.tx, table.U64(t.BucketId)).GetThinnedUnsent()
-	firstWaiting := c.firstUnsent(t, false, nil, 1)
-	firstFailed := c.firstUnsent(t, true, nil, 1)
+	const waitingRows, failedRows = false, true
+	firstWaiting := c.firstUnsent(t, waitingRows, nil, 1)
+	firstFailed := c.firstUnsent(t, failedRows, nil, 1)
 	for _, row := range slices.Concat(firstWaiting, firstFailed) {
 		t.OldestNs = min(cmp.Or(t.OldestNs, row.TimeNs), row.TimeNs)
 		if row.Error != "" {

@@ -110,7 +110,7 @@ func (c *call) forgetEvents(r *ompb.ForgetEvents) (*ompb.Response, error) {
 
 // Events returns the events of a target after (index, ordinal), in the order of the changes.
 func Events(tx *table.Txn, target string, index uint64, ordinal uint32) iter.Seq2[[]byte, *ompb.EventInfo] {
-	return table.Events.Scan(tx, table.EventsKey(target), append(table.EventKey(target, index, ordinal), 0))
+	return table.Events.Scan(tx, table.EventsKey(target), rowKeyAfter(table.EventKey(target, index, ordinal)))
 }
 
 // CountEvents counts the events of a target, up to most.

@@ -80,7 +80,7 @@ func (c *call) listDeletedBuckets(r *ompb.ListDeletedBuckets) (*ompb.Response, e
 	limit := min(pageSize(r.Limit), maxDeletedPage)
 	// A new user with the name of a deleted one must not get that user's data.
 	ownerCreatedNs := table.Users.Get(c.tx, []byte(r.Owner)).GetCreatedNs()
-	for _, h := range table.Histories.Scan(c.tx, nil, append(table.U64(r.AfterId), 0)) {
+	for _, h := range table.Histories.Scan(c.tx, nil, rowKeyAfter(table.U64(r.AfterId))) {
 		b := h.Deleted
 		if b == nil || h.DeletedNs < ownerCreatedNs {
 			continue

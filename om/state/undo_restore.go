@@ -25,8 +25,8 @@ func (c *call) restoreKeys(b *ompb.BucketInfo, r *ompb.RestoreKeys) (*ompb.Respo
 	out := &ompb.RestoreResults{BeforeIndex: c.index - 1, Actor: c.actor()}
 	var err error
 	for _, k := range r.Keys {
-		// Each step counts as a request of its own towards the limit.
-		c.moved = 0
+		// A raft entry may change only MaxMoved blocks, and that is checked for each item.
+		c.beginNextItem()
 		if !errors.Is(err, ozerr.Unavailable) { // once the entry is full, all further keys get that error
 			err = c.restore(b, k)
 		}

@@ -145,7 +145,7 @@ func (c *call) commitPart(u *upload, r *ompb.CommitPart) (*ompb.Response, error)
 func (c *call) listParts(u *upload, r *ompb.ListParts) (*ompb.Response, error) {
 	list := &ompb.PartList{Upload: u.full()}
 	limit := pageSize(r.Limit)
-	for _, p := range table.Parts.Scan(c.tx, u.id, append(table.PartKey(u.id, r.After), 0)) {
+	for _, p := range table.Parts.Scan(c.tx, u.id, rowKeyAfter(table.PartKey(u.id, r.After))) {
 		if len(list.Parts) == limit {
 			list.Truncated = true
 			break

@@ -215,21 +215,18 @@ func (c *call) removeUser(u *ompb.UserInfo) {
 
 // findUser looks a user up by name, or else by canonical id, or else by e-mail address.
 func (c *call) findUser(r *ompb.FindUser) (*ompb.Response, error) {
-	name := r.Name
-	wanted := r.Name // for the error message
-	if name == "" {
-		row := []byte(byCanonicalID + r.CanonicalId)
-		wanted = r.CanonicalId
-		if r.CanonicalId == "" {
-			row = emailRow(r.Email)
-			wanted = r.Email
-		}
-		found, _ := table.UserNames.Get(c.tx, row)
-		name = string(found)
+	var name []byte
+	switch {
+	case r.Name != "":
+		name = []byte(r.Name)
+	case r.CanonicalId != "":
+		name, _ = table.UserNames.Get(c.tx, []byte(byCanonicalID+r.CanonicalId))
+	default:
+		name, _ = table.UserNames.Get(c.tx, emailRow(r.Email))
 	}
-	u := table.Users.Get(c.tx, []byte(name))
+	u := table.Users.Get(c.tx, name)
 	if u == nil {
-		return nil, noUser(wanted)
+		return nil, noUser(cmp.Or(r.Name, r.CanonicalId, r.Email))
 	}
 	return userResponse(u), nil
 }

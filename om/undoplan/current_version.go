@@ -39,14 +39,7 @@ func (p *planner) wouldChange() bool {
 
 // bringBack restores the version that the key had. A key that was created later and is deleted gets its last version.
 func (p *planner) bringBack() *ompb.UndoStep {
-	// If the key was a file that a mount had opened but not yet filled, the undo returns to the filled file.
-	if empty := p.periodAt(p.toIndex); empty.isUnfilledNewFile() && !p.ToSnapshot {
-		// Warn only if content has followed. pyarrow, for example, overwrites its empty folder markers with empty ones.
-		if p.periodAfter(empty.End.Index).Version.GetSize() > 0 {
-			p.warn(undowarning.Filled)
-		}
-		p.toIndex = empty.End.Index
-	}
+	p.advanceToFilledFile()
 	switch want := p.periodAt(p.toIndex); {
 	case want.Version.SameVersion(p.Current) && !p.hiddenAtTarget(p.toIndex): // the key has the version; appends stay
 	case want.Version != nil:
@@ -61,6 +54,18 @@ func (p *planner) bringBack() *ompb.UndoStep {
 		}
 	}
 	return nil
+}
+
+// advanceToFilledFile keeps the undo from emptying a new file. A mount first creates an empty file, and then fills it.
+// If p.toIndex lies between these two writes, it moves to the second one.
+func (p *planner) advanceToFilledFile() {
+	if empty := p.periodAt(p.toIndex); empty.isUnfilledNewFile() && !p.ToSnapshot {
+		// Warn only if content has followed. pyarrow, for example, overwrites its empty folder markers with empty ones.
+		if p.periodAfter(empty.End.Index).Version.GetSize() > 0 {
+			p.warn(undowarning.Filled)
+		}
+		p.toIndex = empty.End.Index
+	}
 }
 
 // makeExact restores the content that the key had, or deletes the key if it is known to be new.

@@ -3,6 +3,8 @@ package undoplan
 import (
 	"cmp"
 	"slices"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 type eventKind int
@@ -42,15 +44,7 @@ func (p *planner) events(yield func(event) bool) {
 		// New tags can split the time of one version into two periods. That is neither a removal nor a write.
 		onlyRetagged := r.GetRetagged() && period.Version.SameVersion(next.Version)
 		events := p.eventsOf(next, onlyRetagged)
-		isReplaced := r.GetOverwritten() || r.GetErased()
-		replacedAnonymously := isReplaced && r.GetUser() == ""
-		for i, e := range events {
-			// A version cannot record an anonymous writer, and names its owner instead. The removal knows better.
-			isReplacement := e.kind == written && e.index == end.Index
-			if isReplacement && replacedAnonymously {
-				events[i].actor = ""
-			}
-		}
+		correctAnonymousWriter(events, r, end.Index)
 		if !r.GetRetagged() {
 			events = append(events, event{removed, end.Index, r.GetUser(), r.GetByUndo(), period})
 		}
@@ -64,6 +58,20 @@ func (p *planner) events(yield func(event) bool) {
 	for _, e := range p.eventsOf(next, false) { // of the earliest period
 		if !yield(e) {
 			return
+		}
+	}
+}
+
+// correctAnonymousWriter clears the actor of the write at a raft index if that write was anonymous. A version cannot
+// record an anonymous writer, and names its owner instead. But r, the removal of the replaced version, has the truth.
+func correctAnonymousWriter(events []event, r *ompb.Removal, index uint64) {
+	isReplaced := r.GetOverwritten() || r.GetErased()
+	if !isReplaced || r.GetUser() != "" {
+		return
+	}
+	for i, e := range events {
+		if e.kind == written && e.index == index {
+			events[i].actor = ""
 		}
 	}
 }

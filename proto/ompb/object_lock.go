@@ -36,7 +36,7 @@ func (v *KeyInfo) SetLocks(changes []*LockChange) {
 // skipped if it only repeats what the same access key has done last.
 func (v *KeyInfo) AddLockChange(change *LockChange, finalNs int64) {
 	var kept []*LockChange
-	repeats := false
+	var previous *LockChange // the last change of the same lock
 	for _, old := range v.LockChanges {
 		// Nobody can revert a change from before finalNs, so the earlier changes of the same lock are no longer needed.
 		if old.By.GetTimeNs() < finalNs {
@@ -44,15 +44,20 @@ func (v *KeyInfo) AddLockChange(change *LockChange, finalNs int64) {
 		}
 		kept = append(kept, old)
 		if old.isOfSameLock(change) {
-			sameAuthor := old.By.GetUser() == change.By.User && old.By.GetAccessKey() == change.By.AccessKey
-			sameValue := old.GetLegalHold() == change.GetLegalHold() && proto.Equal(old.Retention, change.Retention)
-			repeats = sameAuthor && sameValue // the last change of this lock decides
+			previous = old
 		}
 	}
-	if !repeats {
+	if previous == nil || !isRepetition(previous, change) {
 		kept = append(kept, change)
 	}
 	v.SetLocks(kept)
+}
+
+// isRepetition reports whether two changes of one lock have the same author and the same value.
+func isRepetition(old, change *LockChange) bool {
+	sameAuthor := old.By.GetUser() == change.By.User && old.By.GetAccessKey() == change.By.AccessKey
+	sameValue := old.GetLegalHold() == change.GetLegalHold() && proto.Equal(old.Retention, change.Retention)
+	return sameAuthor && sameValue
 }
 
 // These limits keep the row of a version small. No key can use up the share of its user, and no user that of all.
