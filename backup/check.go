@@ -137,40 +137,44 @@ func (c *check) verifyAndPrune(ctx context.Context) (err error) {
 	if c.incomplete || len(c.Damage) > 0 {
 		return nil // older points may be the last intact ones
 	}
-	if points, err = c.prune(ctx, points, files); err != nil {
+	points, pruned, err := c.prune(ctx, points, files)
+	if err != nil {
 		return err
 	}
 	c.passed = true
-	c.Pruned = len(files) // prune has reduced the listing to what it has deleted
+	c.Pruned = pruned
 	if i := slices.IndexFunc(points, func(p Point) bool { return p.IsBase() && c.decrypts(ctx, p) }); i >= 0 {
 		c.Oldest = points[i].Time
 	}
 	return nil
 }
 
-// verifyChain reads the chain of the last point, and returns its files with metadata.
+// verifyChain reads the Writer's last point and the earlier points of its chain. It records damage in c.Damage, and
+// returns the metadata files of the intact points, for the caller to verify.
 func (c *check) verifyChain(ctx context.Context, points []Point) ([]*backuppb.Pack, error) {
 	newest, err := c.store.checkOwner(ctx, c.repo, points, withoutBlocks)
 	if err != nil {
 		return nil, err
 	}
-	if newest == nil || newest.Name() != c.last.Name() { // the point is damaged, or there is a newer one by now
-		own := slices.IndexFunc(points, func(p Point) bool { return p.Name() == c.last.Name() })
-		if own < 0 {
-			newest = nil
-			err = fmt.Errorf("%s/%s is %w", c.repo, c.last.Name(), backend.ErrDamaged)
-		} else {
-			newest, err = load(ctx, c.repo, points, points[own], withoutBlocks)
-		}
+	if newest != nil && newest.Name() == c.last.Name() {
+		return newest.Metadata(), nil
 	}
+	// Our point is not the newest intact one: it is missing or damaged, or a round has added another meanwhile.
+	own := slices.IndexFunc(points, func(p Point) bool { return p.Name() == c.last.Name() })
+	if own < 0 {
+		c.Damage = append(c.Damage, fmt.Errorf("%s/%s is %w", c.repo, c.last.Name(), backend.ErrDamaged))
+		return nil, nil
+	}
+	intact, err := load(ctx, c.repo, points, points[own], withoutBlocks)
 	if errors.Is(err, backend.ErrDamaged) {
 		c.Damage = append(c.Damage, err)
-		err = nil
-	}
-	if newest == nil {
+	} else if err != nil {
 		return nil, err
 	}
-	return newest.Metadata(), err
+	if intact == nil { // even the base is damaged
+		return nil, nil
+	}
+	return intact.Metadata(), nil
 }
 
 // sample returns some random packs, and all that the listing lacks.

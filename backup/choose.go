@@ -33,14 +33,7 @@ var ErrNoSuchPoint = errors.New("the backup has no such restore point")
 // damaged, Choose falls back to an earlier one, unless the wish names the point.
 func Choose(ctx context.Context, repo *backend.Backend, all []Point, wish Wish) (_ *Loaded, warnings []error, _ error) {
 	if wish.Name != "" {
-		i := slices.IndexFunc(all, func(p Point) bool { return p.ShortName() == wish.Name })
-		if i < 0 {
-			return nil, nil, ErrNoSuchPoint
-		}
-		point, err := load(ctx, repo, all, all[i], withBlocks)
-		if err == nil && point.Point != all[i] {
-			err = ErrNoSuchPoint // the file only has the name of a point
-		}
+		point, err := loadNamed(ctx, repo, all, wish.Name)
 		return point, nil, err
 	}
 	points, junk, err := Genuine(ctx, repo, all)
@@ -79,6 +72,19 @@ func Choose(ctx context.Context, repo *backend.Backend, all []Point, wish Wish) 
 		warnings = append(warnings, fmt.Errorf("newer restore points are skipped, because %w", d))
 	}
 	return point, warnings, nil
+}
+
+// loadNamed loads the restore point with a short name.
+func loadNamed(ctx context.Context, repo *backend.Backend, all []Point, name string) (*Loaded, error) {
+	i := slices.IndexFunc(all, func(p Point) bool { return p.ShortName() == name })
+	if i < 0 {
+		return nil, ErrNoSuchPoint
+	}
+	point, err := load(ctx, repo, all, all[i], withBlocks)
+	if err == nil && point.Point != all[i] {
+		err = ErrNoSuchPoint // the named file is junk: load has found another point with its number
+	}
+	return point, err
 }
 
 // chooseUpTo returns the last point at or before limit. A zero limit means no limit. A lineage supersedes

@@ -92,14 +92,21 @@ func (s succession) supersedes(young, old Point) bool {
 // noticeSuccessor fails if a restored copy of the store has begun to write to the backup. It usually takes one request.
 func (w *Writer) noticeSuccessor(ctx context.Context) error {
 	folders, err := w.repo.Folders(ctx, pointsFolder)
-	younger := slices.DeleteFunc(folders, func(name string) bool {
-		number, _, _ := strings.Cut(name, "-") // the name is RECOVERY-START-PARENT
+	if err != nil {
+		return err
+	}
+	// A restored copy writes chains with a higher recovery number. Each chain has a folder RECOVERY-START-PARENT.
+	var younger []string
+	for _, name := range folders {
+		number, _, _ := strings.Cut(name, "-")
 		recovery, err := strconv.ParseUint(number, 10, 64)
 		isYounger := err == nil && recovery > w.last.chain.recovery
-		return !isYounger || w.examined[name]
-	})
-	if err != nil || len(younger) == 0 {
-		return err
+		if isYounger && !w.examined[name] {
+			younger = append(younger, name)
+		}
+	}
+	if len(younger) == 0 {
+		return nil
 	}
 	// Anybody with access to the bucket can create such a folder, so only a point that decrypts is proof.
 	points, err := Points(ctx, w.repo)

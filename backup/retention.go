@@ -60,34 +60,48 @@ func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time, purged bool) 
 	return retired
 }
 
-// prune deletes the chains that were superseded longer ago than the retention period, and the packs that
-// only those chains needed. files is a listing of the packs, which must have been taken before points was
-// listed. prune returns the remaining points, and reduces files to the packs that it has deleted.
-//
-// Invariant: a chain uses only packs of its parent, and packs that were written for it or after the start of its
-// parent. So a pack from before all remaining chains is needed only if the base of a chain without a remaining parent
-// lists it. Usually that is one base.
-func (c *check) prune(ctx context.Context, points []Point, files backend.Files) ([]Point, error) {
+// prune deletes the chains that were superseded longer ago than the retention period. Then it deletes the packs that
+// only those chains needed. It returns the remaining points, and the number of those packs.
+// files is a listing of the packs, which prune uses up. It must have been taken before points was listed.
+func (c *check) prune(ctx context.Context, points []Point,
+	files backend.Files) (remaining []Point, packs int, _ error) {
 	state, err := c.store.Client.BackupState(ctx, &ompb.GetBackupState{})
 	if err != nil || state.Restoring { // the restore may read from any point
-		clear(files) // tells the caller that nothing was deleted
-		return points, err
+		return points, 0, err
 	}
 	oldest, err := c.oldestNeededBase(ctx, points)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	// Packs from limit on are kept. Of the older ones, each that is still needed is removed from files.
-	limit := cmp.Or(oldest.chain.start, stampOf(time.Now().Add(-c.keep)))
-	if points, err = c.pruneChains(ctx, points, oldest); err != nil {
-		return nil, err
+	keepFrom := cmp.Or(oldest.chain.start, stampOf(time.Now().Add(-c.keep))) // oldest is zero if no base has expired
+	if remaining, err = c.pruneChains(ctx, points, oldest); err != nil {
+		return nil, 0, err
 	}
+	unneeded, err := c.unneededPacks(ctx, files, remaining, keepFrom)
+	if err != nil {
+		return nil, 0, err
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(parallel)
+	for name := range unneeded {
+		g.Go(func() error { _, err := c.repo.Remove(ctx, name); return err })
+	}
+	return remaining, len(unneeded), g.Wait()
+}
+
+// unneededPacks reduces a listing of packs to those that may be deleted, and returns it. Such a pack is older than
+// keepFrom and than the chains of all points. Neither the points nor the Writer use it.
+//
+// Invariant: a chain inherits old packs only from its parent. Its other packs were written for it, or after the start
+// of its parent. So a base need not be read if its parent remains. Usually only the oldest base is read.
+func (c *check) unneededPacks(ctx context.Context, files backend.Files, points []Point,
+	keepFrom stamp) (backend.Files, error) {
 	bases := slices.DeleteFunc(slices.Clone(points), func(p Point) bool { return !p.IsBase() })
 	slices.SortFunc(bases, func(a, b Point) int { return cmp.Compare(a.chain.start, b.chain.start) })
-	remaining := map[stamp]bool{} // the starts of the chains so far whose old packs have been spared
+	covered := map[stamp]bool{} // by the start of a chain: its old packs are out of files already
 	for _, b := range bases {
-		limit = min(limit, b.chain.start)
-		if !remaining[b.chain.parent] {
+		keepFrom = min(keepFrom, b.chain.start)
+		if !covered[b.chain.parent] {
 			file, err := readPoint(ctx, c.repo, b.Name(), b.size, withoutBlocks)
 			// A base that genuine points are related to is probably genuine too. The bucket may hand it out again
 			// later, and until then it is unknown which packs it needs. Any other unreadable base keeps no packs.
@@ -102,18 +116,13 @@ func (c *check) prune(ctx context.Context, points []Point, files backend.Files) 
 				delete(files, p.Name)
 			}
 		}
-		remaining[b.chain.start] = true
+		covered[b.chain.start] = true
 	}
 	for _, p := range c.packs { // the Writer may use these for its next point
 		delete(files, p.Name)
 	}
-	maps.DeleteFunc(files, func(name string, _ []int64) bool { return stampIn(name) >= limit })
-	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(parallel)
-	for name := range files {
-		g.Go(func() error { _, err := c.repo.Remove(ctx, name); return err })
-	}
-	return points, g.Wait()
+	maps.DeleteFunc(files, func(name string, _ []int64) bool { return stampIn(name) >= keepFrom })
+	return files, nil
 }
 
 // hasRelative reports whether a genuine point continues a base or its chain, or has the same parent, as
@@ -131,8 +140,10 @@ func (c *check) hasRelative(ctx context.Context, base Point, points []Point) boo
 // oldestNeededBase returns the last base that is older than the retention period, or the zero Point.
 func (c *check) oldestNeededBase(ctx context.Context, points []Point) (Point, error) {
 	points, _, err := Genuine(ctx, c.repo, points)
+	if err != nil {
+		return Point{}, err
+	}
 	// A base must be old in two ways: by the estimate of expired, which allows for jumps of the clock, and by its date.
-	// After an error there are no points, and the last line returns the error.
 	for _, p := range slices.Backward(expired(points, time.Now(), time.Since(c.knownSince), c.keep)) {
 		if !p.IsBase() || time.Since(p.Time) <= c.keep {
 			continue
@@ -142,7 +153,7 @@ func (c *check) oldestNeededBase(ctx context.Context, points []Point) (Point, er
 			return p, nil
 		}
 	}
-	return Point{}, err
+	return Point{}, nil
 }
 
 // expired returns the points that are older than keep even if a clock has jumped. waited is how much time has

@@ -241,13 +241,26 @@ func (s *Service) step(ctx, regular context.Context) error {
 		s.checkErr = nil
 	}
 	began := time.Now()
-	// The round is skipped if the check has found the repository swapped, or taken over by another store.
-	err = s.checkErr
-	if !needsNewWriter(err) {
-		if err = s.round(ctx, w); errors.Is(err, errOvertaken) {
-			err = s.round(ctx, w) // writes a base that is newer than the rival's point
-		}
+	if needsNewWriter(s.checkErr) { // the check has found the repository swapped, or taken over by another store
+		return s.noteFailure(w, began, s.checkErr)
 	}
+	err = s.round(ctx, w)
+	if errors.Is(err, errOvertaken) {
+		err = s.round(ctx, w) // writes a base that is newer than the rival's point
+	}
+	if err != nil {
+		return s.noteFailure(w, began, err)
+	}
+	s.failingSince = time.Time{}
+	if !w.finalRound {
+		ctx = regular // a search for missing keys must not delay the final round
+	}
+	return s.noteComplete(ctx, w, began)
+}
+
+// noteFailure records that a round has failed with err, and returns what the status must report. It drops the Writer
+// if the repository has been swapped or taken over.
+func (s *Service) noteFailure(w *Writer, began time.Time, err error) error {
 	if needsNewWriter(err) {
 		s.writer.Store(nil) // the next step opens whatever is there now
 		s.stopCheck()
@@ -261,22 +274,15 @@ func (s *Service) step(ctx, regular context.Context) error {
 		s.updateStatus(func() { s.completeUpTo = time.Time{} })
 		return cmp.Or(w.rivals.cloneWarning(), err)
 	}
-	if err != nil {
-		if !errors.Is(s.checkErr, backend.ErrDamaged) {
-			s.checkErr = nil // the check failed for the same reason as the round, and will be repeated
-		}
-		lacksFiles := errors.Is(err, backend.ErrSwapped) || errors.Is(err, errUnlisted)
-		if w.damaged || lacksFiles { // the previous point no longer counts as complete either
-			s.updateStatus(func() { s.completeUpTo = time.Time{} })
-		}
-		s.failingSince = cmp.Or(s.failingSince, began)
-		return err
+	if !errors.Is(s.checkErr, backend.ErrDamaged) {
+		s.checkErr = nil // the check failed for the same reason as the round, and will be repeated
 	}
-	s.failingSince = time.Time{}
-	if !w.finalRound {
-		ctx = regular // a search for missing keys must not delay the final round
+	lacksFiles := errors.Is(err, backend.ErrSwapped) || errors.Is(err, errUnlisted)
+	if w.damaged || lacksFiles { // the previous point no longer counts as complete either
+		s.updateStatus(func() { s.completeUpTo = time.Time{} })
 	}
-	return s.noteComplete(ctx, w, began)
+	s.failingSince = cmp.Or(s.failingSince, began)
+	return err
 }
 
 // needsNewWriter reports whether an error shows that the repository is no longer as the Writer knows it.

@@ -64,6 +64,34 @@ func sortedErrors(byName map[string]error) (all []error) {
 	return all
 }
 
+// withoutForeign tells damaged points from files that somebody else has added. A chain has only one point with each
+// number. So an unreadable file is foreign if a genuine point has its number. withoutForeign returns the other points,
+// and the errors of the foreign files.
+func withoutForeign(points, genuine []Point, unreadable map[Point]error) (own []Point, foreign []error) {
+	for _, p := range points {
+		hasItsNumber := func(g Point) bool { return g.chain == p.chain && g.number == p.number }
+		if unreadable[p] != nil && slices.ContainsFunc(genuine, hasItsNumber) {
+			foreign = append(foreign, unreadable[p])
+		} else {
+			own = append(own, p)
+		}
+	}
+	return own, foreign
+}
+
+// countIntact returns how many points of a chain can be restored. Each point builds on the points before it, so the
+// count ends at the first point that lacks blocks or needs a damaged file.
+func countIntact(points []*backuppb.Point, damaged map[string]error) int {
+	isDamaged := func(f *backuppb.Pack) bool { return damaged[f.Name] != nil }
+	for i, p := range points {
+		needsDamaged := slices.ContainsFunc(p.Packs, isDamaged) || slices.ContainsFunc(p.Metadata, isDamaged)
+		if p.Lost > 0 || needsDamaged {
+			return i
+		}
+	}
+	return len(points)
+}
+
 // verifyFiles reads and decrypts files, and returns the errors of the damaged ones by their names.
 func verifyFiles(ctx context.Context, repo *backend.Backend, files []*backuppb.Pack,
 	progress func(bytes int)) (map[string]error, error) {
@@ -115,16 +143,7 @@ func Verify(ctx context.Context, repo *backend.Backend, points []Point,
 	if err != nil {
 		return v, err
 	}
-	points = slices.DeleteFunc(slices.Clone(points), func(p Point) bool {
-		// A chain has only one point with each number. An unreadable file is therefore junk if a
-		// genuine point has its number. Otherwise it must be treated as a damaged point.
-		hasItsNumber := func(g Point) bool { return g.chain == p.chain && g.number == p.number }
-		foreign := junk[p] != nil && slices.ContainsFunc(genuine, hasItsNumber)
-		if foreign {
-			v.Junk = append(v.Junk, junk[p])
-		}
-		return foreign
-	})
+	points, v.Junk = withoutForeign(points, genuine, junk)
 	intact := map[chain]int{} // how many points, from the base on
 	read := map[string]bool{} // chains share packs, which are read only once
 	damaged := map[string]error{}
@@ -138,29 +157,22 @@ func Verify(ctx context.Context, repo *backend.Backend, points []Point,
 		if l == nil {
 			continue
 		}
-		// Select the files that no earlier chain has read. The same pass notes those that the listing lacks.
-		files := slices.DeleteFunc(append(l.Packs(), l.Metadata()...), func(f *backuppb.Pack) bool {
-			known := read[f.Name]
-			read[f.Name] = true
+		var unread []*backuppb.Pack
+		for _, f := range append(l.Packs(), l.Metadata()...) {
+			if !read[f.Name] {
+				read[f.Name] = true
+				unread = append(unread, f)
+			}
 			if !listed.Has(f.Name, f.Size) { // a restore goes by the listing
 				damaged[f.Name] = fmt.Errorf("%s/%s is %w", repo, f.Name, backend.ErrDamaged)
 			}
-			return known
-		})
-		found, err := verifyFiles(ctx, repo, files, func(n int) { v.Bytes += uint64(n); progress(n) })
+		}
+		found, err := verifyFiles(ctx, repo, unread, func(n int) { v.Bytes += uint64(n); progress(n) })
 		if err != nil {
 			return v, err
 		}
 		maps.Copy(damaged, found)
-		isDamaged := func(f *backuppb.Pack) bool { return damaged[f.Name] != nil }
-		// Each point builds on the points before it, so a chain is intact only up to its first broken point.
-		for _, f := range l.Files {
-			needsDamaged := slices.ContainsFunc(f.Packs, isDamaged) || slices.ContainsFunc(f.Metadata, isDamaged)
-			if f.Lost > 0 || needsDamaged {
-				break
-			}
-			intact[c]++
-		}
+		intact[c] = countIntact(l.Files, damaged)
 	}
 	for _, p := range points {
 		if junk[p] != nil {

@@ -353,16 +353,9 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 	if err != nil {
 		return err
 	}
-	retired := map[*backuppb.Pack]bool{}
-	if point.IsBase() {
-		// The state is read again, so that it includes every purge that the blocks reflect.
-		state, err := w.store.Client.BackupState(ctx, &ompb.GetBackupState{})
-		if err != nil {
-			return err
-		}
-		// Was history purged since the previous base? om's clock may be behind ours by clockSkew.
-		purged := time.Unix(0, state.PurgedNs).Add(clockSkew).After(w.chainBegan())
-		retired = w.retire(blocks, h.Time, purged)
+	retired, err := w.packsRetiredBy(ctx, point, blocks, h.Time)
+	if err != nil {
+		return err
 	}
 	// An unreadable block may still be in a pack that this round retires. So accept losses only after
 	// a failed round, when no packs with live pieces are retired.
@@ -386,16 +379,9 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 		catalog = catalog.without(func(p *backuppb.Pack) bool { return retired[p] })
 		excess = -size / 2 // the next base is due when the changes reach half the size of this one
 		file.Packs = catalog.packs
-		file.Secure = h.Secure
-		file.SecretKey = r.SecretKey
-		file.EncryptionKeys = w.store.EncryptionKeys
-		file.VerifiedNs = max(w.verified.Unix(), 0) * int64(time.Second) // 0 if no check has passed yet
-		if err := w.renewLocks(ctx, catalog.packs); err != nil {
+		if err := w.completeBase(ctx, file, r, h); err != nil {
 			return err
 		}
-		file.KeepNs = int64(w.keep)
-		file.KeyVersion = w.keyVersion
-		file.ExcludedBuckets = w.exclude
 	}
 	if err := w.commit(ctx, point, file); err != nil {
 		return err
@@ -434,6 +420,37 @@ func (w *Writer) chainBegan() time.Time {
 		return time.Time{}
 	}
 	return w.began
+}
+
+// packsRetiredBy returns the packs that a new point stops using. Only a base can do without a pack.
+func (w *Writer) packsRetiredBy(ctx context.Context, point Point, blocks []ombackup.BlockPage,
+	now time.Time) (map[*backuppb.Pack]bool, error) {
+	if !point.IsBase() {
+		return map[*backuppb.Pack]bool{}, nil
+	}
+	// The state is read after the list of blocks, so that it includes every purge that the list reflects.
+	state, err := w.store.Client.BackupState(ctx, &ompb.GetBackupState{})
+	if err != nil {
+		return nil, err
+	}
+	// om's clock may be behind ours by clockSkew.
+	purgedSinceLastBase := time.Unix(0, state.PurgedNs).Add(clockSkew).After(w.chainBegan())
+	return w.retire(blocks, now, purgedSinceLastBase), nil
+}
+
+// completeBase adds the keys and settings that only a base stores, and renews the locks of the base's packs.
+func (w *Writer) completeBase(ctx context.Context, base *backuppb.Point, r round, h ombackup.Header) error {
+	base.Secure = h.Secure
+	base.SecretKey = r.SecretKey
+	base.EncryptionKeys = w.store.EncryptionKeys
+	base.VerifiedNs = max(w.verified.Unix(), 0) * int64(time.Second) // 0 if no check has passed yet
+	if err := w.renewLocks(ctx, base.Packs); err != nil {
+		return err
+	}
+	base.KeepNs = int64(w.keep)
+	base.KeyVersion = w.keyVersion
+	base.ExcludedBuckets = w.exclude
+	return nil
 }
 
 // commit writes a restore point, and checks that the repository still has the previous point and the new packs.
@@ -500,26 +517,34 @@ func (w *Writer) baseDue(index uint64) bool {
 // endChain makes the next point a base.
 func (w *Writer) endChain() { w.header = ombackup.Header{} }
 
-// next returns the restore point for a header from om. Serial numbers advance with the index of om's log, so they also
-// order the points of two chains that are written concurrently. They keep growing even if the store is rolled back.
+// next returns the restore point for a header from om. The point continues the current chain, or is the base of a new
+// one.
 func (w *Writer) next(h ombackup.Header) Point {
-	p := Point{Time: stampOf(h.Time).time(), serial: w.last.serial + 1, chain: w.last.chain, number: w.last.number + 1}
-	if h.Index >= w.index {
-		p.serial = w.last.serial + h.Index - w.index
+	p := Point{Time: stampOf(h.Time).time(), serial: w.nextSerial(h.Index)}
+	if continuesChain := h.After != 0; continuesChain {
+		p.chain = w.last.chain
+		p.number = w.last.number + 1
+		return p
 	}
-	p.serial = max(p.serial, w.rivals.newest.serial+1) // a restore must prefer this point to those of rivals
-	if isBase := h.After == 0; isBase {
-		start := stampOf(h.Time)
-		parent := w.last.chain.start
-		if start <= parent {
-			// A chain must start after its parent, even if a clock was wrong. The random part keeps two chains with
-			// the same parent apart.
-			start = stampOf(parent.time().Add(time.Microsecond + rand.N(time.Second)))
-		}
-		p.chain = chain{h.Recovery, start, cmp.Or(parent, noParent)}
-		p.number = 0
+	start := stampOf(h.Time)
+	parent := w.last.chain.start
+	if start <= parent {
+		// A chain must start after its parent, even if a clock was wrong. The random part keeps two chains with the
+		// same parent apart.
+		start = stampOf(parent.time().Add(time.Microsecond + rand.N(time.Second)))
 	}
+	p.chain = chain{h.Recovery, start, cmp.Or(parent, noParent)}
 	return p
+}
+
+// nextSerial returns the serial number for a new point at an index of om's log. Serial numbers advance as far as that
+// index, so they also order the points of two chains that are written concurrently.
+func (w *Writer) nextSerial(index uint64) uint64 {
+	afterRivals := w.rivals.newest.serial + 1 // a restore must prefer this point to those of rivals
+	if index < w.index {                      // the store was rolled back, but the numbers must keep growing
+		return max(w.last.serial+1, afterRivals)
+	}
+	return max(w.last.serial+index-w.index, afterRivals)
 }
 
 // writeMetadata stores the rest of om's stream, and returns its compressed size.

@@ -70,7 +70,8 @@ func (be *Backend) Probe(ctx context.Context) error {
 	listed := map[string][]version{}
 	for _, want := range due {
 		if err := be.lookFor(ctx, want, listed); errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("%s is %v, so %s %w", want.name, ErrDamaged, be, ErrSwapped)
+			swapped := fmt.Errorf("%s %w", be, ErrSwapped) // "REPOSITORY does not have the same files as before ..."
+			return fmt.Errorf("%s is missing or damaged, so %w", want.name, swapped)
 		} else if err != nil {
 			return be.explain("look for", want.name, err)
 		}

@@ -166,6 +166,12 @@ func (e *edit) moveToBackup(tx *table.Txn, c *ompb.ContainerInfo) {
 	} else if table.Missing.Get(tx, table.U64(c.Id)) != nil { // the backup has what the original had lost
 		table.Missing.Delete(tx, table.U64(c.Id))
 	}
+	e.addToResult(c)
+}
+
+// addToResult counts the bytes of a container, and estimates how much of the new disks they will fill. For a cluster,
+// it notes instead whether the container has only one copy.
+func (e *edit) addToResult(c *ompb.ContainerInfo) {
 	e.Bytes += c.UsedBytes
 	if c.Blocks == 0 {
 		return

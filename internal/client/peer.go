@@ -115,14 +115,7 @@ func (p *peer) answered(k *call) {
 	k.heard = now
 	p.spinUp = false
 	load := p.queue.Stats()
-	// The latency follows the slower calls: it falls by only a sixteenth with each answer, but can double at once.
-	// load.Used is the bytes of the large calls in flight.
-	if k.bytes > SmallBody || load.Used == 0 { // quick small calls say nothing about the large calls beside them
-		p.latency -= p.latency / 16
-	}
-	p.latency = max(p.latency, min(took, 2*p.latency+targetLatency)) // one outlier must not turn hedging off
-	// The window shrinks after a slow call, and grows after a quick one if other calls wait. The step is half the
-	// call's bytes, so a whole window of calls changes the window by half.
+	p.updateLatency(k, took, load)
 	if took > targetLatency {
 		// This answer counts as progress for the calls that began after k or shortly before, so they do not time out.
 		for other := range p.running {
@@ -130,6 +123,24 @@ func (p *peer) answered(k *call) {
 				other.heard = now
 			}
 		}
+	}
+	p.adaptWindow(k, took, load)
+}
+
+// updateLatency adds a call to the estimate of how long the slower calls take. The estimate falls by only a sixteenth
+// with each answer, but can double at once. p.mu is held.
+func (p *peer) updateLatency(k *call, took time.Duration, load fairqueue.Stats) {
+	noLargeCalls := load.Used == 0           // small calls bypass the queue
+	if k.bytes > SmallBody || noLargeCalls { // quick small calls say nothing about the large calls beside them
+		p.latency -= p.latency / 16
+	}
+	p.latency = max(p.latency, min(took, 2*p.latency+targetLatency)) // one outlier must not turn hedging off
+}
+
+// adaptWindow allows fewer bytes in flight after a slow call, and more after a quick large one if other calls wait.
+// The step is half the call's bytes, so a whole window of calls changes the window by half. p.mu is held.
+func (p *peer) adaptWindow(k *call, took time.Duration, load fairqueue.Stats) {
+	if took > targetLatency {
 		p.resize(-k.bytes / 2)
 	} else if k.bytes > SmallBody && load.Waiting > 0 {
 		p.resize(k.bytes / 2)

@@ -107,7 +107,9 @@ func (f *fetcher) round(ctx context.Context, p piece) (response, error) {
 				return a, nil
 			}
 			failed++
-			failure = worse(failure, a)
+			if failure == nil || failure.Code != ozerr.Unavailable { // that code stays, so that the caller tries again
+				failure = readError(a.node, a.err)
+			}
 			if a.node != latest.node { // this replica was late, so the next one has been asked already
 				continue
 			}
@@ -139,16 +141,11 @@ func (f *fetcher) noteSlower(asked []*commonpb.Node, winner response) {
 	}
 }
 
-// worse returns the error for the caller after one more replica has failed. It prefers
-// ozerr.Unavailable, so that the caller tries again. before is the previous result, or nil.
-func worse(before *ozerr.Error, a response) *ozerr.Error {
-	e := &ozerr.Error{Code: ozerr.CodeOf(a.err), Message: "reading from " + a.node.GetAddress() + ": " + a.err.Error(),
-		Err: a.err}
+// readError adds the address of the datanode to the error of a read. A timeout becomes ozerr.Unavailable.
+func readError(n *commonpb.Node, err error) *ozerr.Error {
+	e := &ozerr.Error{Code: ozerr.CodeOf(err), Message: "reading from " + n.GetAddress() + ": " + err.Error(), Err: err}
 	if e.Code == ozerr.Timeout {
 		e.Code = ozerr.Unavailable
-	}
-	if before != nil && before.Code == ozerr.Unavailable {
-		return before
 	}
 	return e
 }

@@ -25,19 +25,7 @@ const movedTimeout = 2 * time.Second
 func (f *fetcher) moved(ctx context.Context, p *piece) bool {
 	id := p.block.GetId().GetContainer()
 	now := f.c.whereabouts(ctx, id)
-	if now == nil {
-		return false
-	}
-	isNew := func(n *commonpb.Node) bool {
-		return !slices.ContainsFunc(p.replicas.GetNodes(), func(k *commonpb.Node) bool {
-			return k.GetId() == n.GetId() && k.GetAddress() == n.GetAddress()
-		})
-	}
-	sameNode := func(a, b *commonpb.Node) bool { return a.GetId() == b.GetId() }
-	// The order matters only for shards, where it says which datanode has which shard.
-	reordered := now.GetEncoding() != nil && !slices.EqualFunc(now.Nodes, p.replicas.GetNodes(), sameNode)
-	sameNodes := !slices.ContainsFunc(now.Nodes, isNew) && !reordered
-	if sameNodes && proto.Equal(now.Encoding, p.replicas.GetEncoding()) {
+	if now == nil || !hasMoved(p.replicas, now) {
 		return false
 	}
 	if f.movedTo == nil {
@@ -47,6 +35,21 @@ func (f *fetcher) moved(ctx context.Context, p *piece) bool {
 	p.replicas = now
 	f.stripes = nil
 	return true
+}
+
+// hasMoved reports whether a container has a new datanode, address or encoding, or has its shards in another order.
+// The mere loss of a copy does not count, because it gives a reader nothing new to try.
+func hasMoved(old, now *ompb.Replicas) bool {
+	for _, n := range now.Nodes {
+		isSame := func(o *commonpb.Node) bool { return o.GetId() == n.GetId() && o.GetAddress() == n.GetAddress() }
+		if !slices.ContainsFunc(old.GetNodes(), isSame) {
+			return true
+		}
+	}
+	sameID := func(a, b *commonpb.Node) bool { return a.GetId() == b.GetId() }
+	// The order matters only for shards, where it says which datanode has which shard.
+	reordered := now.GetEncoding() != nil && !slices.EqualFunc(now.Nodes, old.GetNodes(), sameID)
+	return reordered || !proto.Equal(now.Encoding, old.GetEncoding())
 }
 
 // whereabouts returns the datanodes of a container, or nil if om does not answer.

@@ -121,11 +121,9 @@ func (s *shardRead) isWanted(h Holder) bool { return s.Want == anyShard || s.Wan
 func (s *shardRead) collect(ctx context.Context) (own *chunk, err error) {
 	hedge := time.NewTimer(s.c.cfg.HedgeAfter)
 	defer hedge.Stop()
-	// Wait until enough shards have arrived. Ask a further holder whenever the shards that have arrived and those that
-	// are still expected in time would be too few.
-	const received, expected = false, true
-	for !s.enough(received) {
-		for !s.enough(expected) && s.asked < len(s.Holders) {
+	for !s.canDecode() {
+		// Ask further holders, at the start and whenever a read has failed or is late.
+		for !s.expectsEnough() && s.asked < len(s.Holders) {
 			s.askNext(ctx)
 			hedge.Reset(s.c.cfg.HedgeAfter)
 		}
@@ -159,9 +157,20 @@ func (s *shardRead) markLate() time.Duration {
 	return next
 }
 
-// enough reports whether enough shards have been read to decode the range. If expected is set, pending
-// reads that are not late yet count too.
-func (s *shardRead) enough(expected bool) bool {
+// canDecode reports whether enough shards have arrived to decode the range.
+func (s *shardRead) canDecode() bool {
+	arrived := 0
+	for _, ch := range s.got {
+		if ch != nil {
+			arrived++
+		}
+	}
+	return arrived >= s.Scheme.Data
+}
+
+// expectsEnough reports whether the range can be had without asking a further holder. It counts the shards that have
+// arrived, and those whose reads are running and not late.
+func (s *shardRead) expectsEnough() bool {
 	have := map[int]bool{}
 	for number, ch := range s.got {
 		if ch != nil {
@@ -169,7 +178,7 @@ func (s *shardRead) enough(expected bool) bool {
 		}
 	}
 	for i, late := range s.running {
-		if expected && !late {
+		if !late {
 			if s.isWanted(s.Holders[i]) { // the wanted shard needs no decoding, so it is enough alone
 				return true
 			}
@@ -227,7 +236,7 @@ func (s *shardRead) take(a shardAnswer) bool {
 	}
 	// Keep the most hopeful error, so that the caller gives up only if every failure is final.
 	if s.failure == nil || retryChance(a.err) > retryChance(s.failure) {
-		s.failure = worse(nil, response{node: h.Node, err: a.err}) // adds the address of the datanode
+		s.failure = readError(h.Node, a.err)
 	}
 	return false
 }

@@ -30,36 +30,46 @@ func (m *uploadMemory) release() {
 	m.turn.Release()
 }
 
-// nextChunkSize returns how many bytes to read from the body next: a whole chunk, or only one checksum unit. A slow
-// upload has given up its reserved memory, so it reads single units, and first waits for their memory.
-func (w *writer) nextChunkSize(source *bodySource) (_ int, err error) {
+// nextChunkSize returns how many bytes to read from the body next: a whole chunk, or only one checksum unit to save
+// memory. For a slow upload, it first waits until there is memory for those bytes.
+func (w *writer) nextChunkSize(source *bodySource) (int, error) {
 	size := source.chunkSize()
 	unit := min(size, usualUnit)
-	if !w.memory.slow {
-		load := w.c.uploads.Stats()
-		// While memory is short, the first chunk is read in units, because the speed of the sender is unknown.
-		beginsInUnits := source.delivered == 0 && load.Used > load.Capacity/2
-		continuesInUnits := source.delivered%int64(size) != 0 // until the units add up to a whole chunk
-		if beginsInUnits || continuesInUnits {
-			return unit, nil
+	if w.memory.slow {
+		if err := w.awaitMemoryForUnit(source, unit, size); err != nil {
+			return 0, err
 		}
-		return size, nil
+		return unit, nil
 	}
-	if w.waitingBytes == 0 { // all bytes of the last turn are stored, so give up its memory and queue again
-		w.memory.turn.Release()
-		w.memory.reserved.Shrink(source.overhead())
-		need := unit
-		// A slow upload is stored in copies. But more than three copies are written as stripes with one data cell, and
-		// the units must then be collected until they fill that cell.
-		if w.cur != nil && w.cur.striped() {
-			need = size
-		}
-		class := fairqueue.Class{User: w.class.User, Small: true, Slow: true}
-		if w.memory.turn, err = w.c.uploads.Acquire(w.ctx, class, chunkMemory(need)); err != nil {
-			return 0, ozerr.Ended(w.ctx, "waiting for memory")
-		}
+	load := w.c.uploads.Stats()
+	// While memory is short, the first chunk is read in units, because the speed of the sender is unknown.
+	beginsInUnits := source.delivered == 0 && load.Used > load.Capacity/2
+	continuesInUnits := source.delivered%int64(size) != 0 // until the units add up to a whole chunk
+	if beginsInUnits || continuesInUnits {
+		return unit, nil
 	}
-	return unit, nil
+	return size, nil
+}
+
+// awaitMemoryForUnit waits until a slow upload has the memory to read its next unit. Such an upload has given up its
+// reservation. Whenever it has stored all its bytes, it frees their memory and queues for another turn.
+func (w *writer) awaitMemoryForUnit(source *bodySource, unit, chunkSize int) (err error) {
+	if w.waitingBytes != 0 { // the current turn continues
+		return nil
+	}
+	w.memory.turn.Release()
+	w.memory.reserved.Shrink(source.overhead())
+	need := unit
+	// A slow upload is stored in copies. But more than three copies are written as stripes with one data cell, and
+	// the units must then be collected until they fill that cell.
+	if w.cur != nil && w.cur.striped() {
+		need = chunkSize
+	}
+	class := fairqueue.Class{User: w.class.User, Small: true, Slow: true}
+	if w.memory.turn, err = w.c.uploads.Acquire(w.ctx, class, chunkMemory(need)); err != nil {
+		return ozerr.Ended(w.ctx, "waiting for memory")
+	}
+	return nil
 }
 
 // whenSlow returns a channel that receives when a chunk of this size is overdue, or nil if that no longer matters.

@@ -73,17 +73,12 @@ type Churn struct {
 // Write writes a backup file: the magic, the header with its length, the compressed stream that export writes, and an
 // end with the length and the checksum of all that.
 func Write(w io.Writer, h Header, export func(io.Writer) error) error {
-	h.Format = dataformat.Version
-	head, err := json.Marshal(h)
+	start, err := encodeHeader(h)
 	if err != nil {
 		return err
 	}
-	// The checksum becomes the first field of the JSON: {"Format":...} turns into {"Sum":"...","Format":...}.
-	fields := head[1:]
-	head = append(headerSum(fields), fields...)
 	out := &summed{w: w}
-	head = append(binary.BigEndian.AppendUint32([]byte(magic), uint32(len(head))), head...)
-	if _, err := out.Write(head); err != nil {
+	if _, err := out.Write(start); err != nil {
 		return err
 	}
 	z, err := zstd.NewWriter(out, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
@@ -219,6 +214,20 @@ func readHeaderOf(path string) (Header, error) {
 		return Header{}, damaged(path, err)
 	}
 	return h, nil
+}
+
+// encodeHeader returns the start of a backup file: the magic, the length of the header, and the header in JSON.
+func encodeHeader(h Header) ([]byte, error) {
+	h.Format = dataformat.Version
+	plain, err := json.Marshal(h)
+	if err != nil {
+		return nil, err
+	}
+	// The checksum becomes the first field of the JSON: {"Format":...} turns into {"Sum":"...","Format":...}.
+	fields := plain[len("{"):]
+	withSum := append(headerSum(fields), fields...)
+	magicAndLength := binary.BigEndian.AppendUint32([]byte(magic), uint32(len(withSum)))
+	return append(magicAndLength, withSum...), nil
 }
 
 // readHeader reads the start of a backup file: the magic, 4 bytes with the length of the header, and the header in

@@ -95,12 +95,13 @@ func (f Folder) List(ctx context.Context, s Store, bucket client.BucketRef,
 	if f.Prefix == "" {
 		return s.ListObjects(ctx, bucket, o)
 	}
-	after, inside := strings.CutPrefix(o.After, f.Prefix)
-	if !inside && o.After > f.Prefix { // the page begins after all keys of the folder
+	// om knows the keys without the folder's prefix. So the request loses that prefix, and the result gets it back.
+	switch {
+	case strings.HasPrefix(o.After, f.Prefix):
+		o.After = strings.TrimPrefix(o.After, f.Prefix)
+	case o.After > f.Prefix: // the page begins after all keys of the folder
 		return client.Listing{}, nil
-	}
-	o.After = after
-	if !inside {
+	default: // the page begins before the folder
 		o.After = ""
 	}
 	o.Prefix = strings.TrimPrefix(o.Prefix, f.Prefix)

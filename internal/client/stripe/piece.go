@@ -49,7 +49,9 @@ func (p *Piece) nextCell() ([]byte, error) {
 	}
 	// A data cell of a full stripe is just a range of the block. Any other cell is computed from the whole stripe.
 	if n == Size(p.Scheme) && p.Number < p.Scheme.Data {
-		return p.data[:Cell], p.ReadAt(p.data[:Cell], off+uint64(p.Number)*Cell)
+		cell := p.data[:Cell]
+		err := p.ReadAt(cell, off+uint64(p.Number)*Cell)
+		return cell, err
 	}
 	if err := p.ReadAt(p.data[:n], off); err != nil {
 		return nil, err
@@ -58,5 +60,6 @@ func (p *Piece) nextCell() ([]byte, error) {
 	for len(p.cells) < p.Scheme.Shards() {
 		p.cells = append(p.cells, make([]byte, size))
 	}
-	return p.cells[p.Number][:size], Cut(p.Scheme, [][]byte{p.data}, int(n), nil, p.cells)
+	err := Cut(p.Scheme, [][]byte{p.data}, int(n), nil, p.cells) // fills the cells of all shards
+	return p.cells[p.Number][:size], err
 }

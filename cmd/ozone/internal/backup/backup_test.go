@@ -26,7 +26,8 @@ func TestVerifyAdvisesToKeepDamagedFiles(t *testing.T) {
 }
 
 func TestStartLineKeepsPathsWithSpacesTogether(t *testing.T) {
-	got := howToStart("TO", "/My Backup", "server", []string{"/My Disk/store", "/disk2"})
+	variables := new(restoring).backupVariables("/My Backup")
+	got := howToStart(variables, "server", []string{"/My Disk/store", "/disk2"})
 	if !strings.Contains(got, "TO='/My Backup' ozone server '/My Disk/store' /disk2\n") {
 		t.Error(got)
 	}

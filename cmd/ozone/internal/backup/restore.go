@@ -218,14 +218,7 @@ func (r *restoring) restore(ctx context.Context, repo *backend.Backend,
 		filepath.Join(r.keysDir(), disks.SSEKey): point.Files[0].EncryptionKeys}
 	defer func() {
 		if err != nil {
-			for path := range keys {
-				_ = os.Remove(path) // if this fails, the next attempt reports the file
-			}
-			_ = os.Remove(filepath.Join(r.Dir, raftnode.BuildingDir))
-			_ = os.Remove(filepath.Join(r.Dir, "in_use.lock"))
-			if r.folders != nil {
-				_ = os.Remove(r.Dir)
-			}
+			r.cleanUp(keys)
 		}
 	}()
 	// From here on, no store starts in these folders until the metadata are complete.
@@ -280,6 +273,19 @@ func secretKeyFile(keys []byte) (text []byte) {
 		text = fmt.Appendf(text, "%x\n", key)
 	}
 	return text
+}
+
+// cleanUp removes what a failed restore has created, so that the folders are empty again. keys has the key files by
+// their paths. Errors are ignored, because the next attempt reports any file that is in its way.
+func (r *restoring) cleanUp(keys map[string][]byte) {
+	for path := range keys {
+		_ = os.Remove(path)
+	}
+	_ = os.Remove(filepath.Join(r.Dir, raftnode.BuildingDir))
+	_ = os.Remove(filepath.Join(r.Dir, "in_use.lock"))
+	if r.folders != nil { // otherwise the user has named this directory
+		_ = os.Remove(r.Dir)
+	}
 }
 
 // prepare creates empty folders, and returns how many bytes each can take. Folders on the same file system share its
@@ -358,38 +364,21 @@ func (r *restoring) explain(repo *backend.Backend, point *backup.Loaded, result 
 	var b strings.Builder
 	b.WriteString(r.describe(point, result))
 	base := point.Files[0]
-	address := repo.String()
 	if base.EncryptionKeys == nil {
 		b.WriteString(
 			"This restore point has no keys for server-side encryption. If the store had any, name them again.\n")
 	}
-	if scheme, rest, isURL := strings.Cut(address, "://"); isURL {
-		address = scheme + "://KEY:SECRET@" + rest
-	}
-	// setting is what precedes "=ADDRESS" in the advice. After an attack, the store must only read the repository.
-	setting := "OZONE_BACKUP_TO"
-	if !r.Attacked.IsZero() {
-		setting = "OZONE_BACKUP_TO= OZONE_BACKUP_FROM" // the shell may still name the repository as the target
-	}
 	b.WriteString(aboutRootKeys(result.IAM.RootKeys(), !r.Attacked.IsZero()))
 	b.WriteString(whatToBring(result.IAM.ExpectsHTTPS()))
+	variables := r.backupVariables(repo.String())
 	switch {
-	case r.folders == nil: // a cluster
-		fmt.Fprintf(&b, "Start this metadata server, then empty datanodes and other metadata servers, "+
-			"and gateways with\n\n  OZONE_BACKUP_PASSWORD\n  %s=%s\n",
-			strings.ReplaceAll(setting, " ", "\n  "), cli.ShellWord(address))
-		if base.EncryptionKeys != nil {
-			fmt.Fprintf(&b, "  ozone.s3g.sse.key.file: a copy of %s\n", filepath.Join(r.Dir, disks.SSEKey))
-		}
-		if base.Secure {
-			fmt.Fprintf(&b, "\nThe metadata server creates a new admin.key for all servers. "+
-				"Other metadata servers also need its secret.key.\n")
-		}
+	case r.folders == nil:
+		b.WriteString(r.howToStartCluster(variables, point))
 	case base.Secure || len(r.folders) > 1:
 		b.WriteString("Set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD again.\n")
-		b.WriteString(howToStart(setting, address, "server", folders))
+		b.WriteString(howToStart(variables, "server", folders))
 	default:
-		b.WriteString(howToStart(setting, address, "local run --data-dir", folders[:1]))
+		b.WriteString(howToStart(variables, "local run --data-dir", folders[:1]))
 	}
 	b.WriteString("\nThe store is a trial, which reads its objects from the backup. When you have checked it, and\n" +
 		"the original is gone for good, run \"ozone backup resume\".\n")
@@ -399,11 +388,38 @@ func (r *restoring) explain(repo *backend.Backend, point *backup.Loaded, result 
 	return r.Printf("%s", b.String())
 }
 
+// backupVariables returns the environment variables that name the repository for the restored store, as NAME=VALUE.
+func (r *restoring) backupVariables(address string) []string {
+	if scheme, rest, isURL := strings.Cut(address, "://"); isURL {
+		address = scheme + "://KEY:SECRET@" + rest
+	}
+	if r.Attacked.IsZero() {
+		return []string{"OZONE_BACKUP_TO=" + cli.ShellWord(address)}
+	}
+	// After an attack, the store must only read the repository. The shell may still name it as the target.
+	return []string{"OZONE_BACKUP_TO=", "OZONE_BACKUP_FROM=" + cli.ShellWord(address)}
+}
+
+// howToStartCluster says in which order the servers of a restored cluster start, and which settings and keys they need.
+func (r *restoring) howToStartCluster(variables []string, point *backup.Loaded) string {
+	base := point.Files[0]
+	advice := fmt.Sprintf("Start this metadata server, then empty datanodes and other metadata servers, "+
+		"and gateways with\n\n  OZONE_BACKUP_PASSWORD\n  %s\n", strings.Join(variables, "\n  "))
+	if base.EncryptionKeys != nil {
+		advice += fmt.Sprintf("  ozone.s3g.sse.key.file: a copy of %s\n", filepath.Join(r.Dir, disks.SSEKey))
+	}
+	if base.Secure {
+		advice += "\nThe metadata server creates a new admin.key for all servers. " +
+			"Other metadata servers also need its secret.key.\n"
+	}
+	return advice
+}
+
 // howToStart returns the advice with the command line. Without quotes, a space in a path would start an empty store.
-func howToStart(setting, address, command string, folders []string) string {
+func howToStart(variables []string, command string, folders []string) string {
 	for _, folder := range folders {
 		command += " " + cli.ShellWord(folder)
 	}
-	return fmt.Sprintf("Start the store, with OZONE_BACKUP_PASSWORD still set:\n\n  %s=%s ozone %s\n",
-		setting, cli.ShellWord(address), command)
+	return fmt.Sprintf("Start the store, with OZONE_BACKUP_PASSWORD still set:\n\n  %s ozone %s\n",
+		strings.Join(variables, " "), command)
 }
