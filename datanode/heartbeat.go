@@ -185,6 +185,22 @@ func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 		return true, nil
 	}
 	l.s.guard.addKeys(response.GetTokenKeys())
+	l.markReported(hb, changesUpTo, response)
+	reported := omState{recovery: response.GetRecovery(), acknowledged: response.GetAcknowledged()}
+	if response.GetLeader() && l.s.latest.acceptLeader(reported) {
+		l.s.rebuild.note(response)
+		l.s.bad.delivered(hb.BadBlocks, response.GetTerm())
+		l.s.set.KeepQuarantine(response.GetDeletionsStopped())
+		l.s.orders.add(response.GetOrders(), l)
+	}
+	l.s.compare.handleResponse(l, response)
+	l.s.probes.handleResponse(probe, hb, response)
+	return response.GetWantFullReport(), nil
+}
+
+// markReported notes that om has received hb, so that the next heartbeat carries only what is new. hb has covered the
+// changes of the store up to the number changesUpTo.
+func (l *link) markReported(hb *dnpb.Heartbeat, changesUpTo uint64, response *dnpb.HeartbeatResponse) {
 	l.reportedUpTo = changesUpTo
 	if hb.FullReport {
 		l.lastFull = time.Now()
@@ -197,16 +213,6 @@ func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 	l.doneOrders = l.doneOrders[len(hb.DoneOrders):]
 	l.failedOrders = l.failedOrders[len(hb.FailedOrders):]
 	l.mu.Unlock()
-	reported := omState{recovery: response.GetRecovery(), acknowledged: response.GetAcknowledged()}
-	if response.GetLeader() && l.s.latest.acceptLeader(reported) {
-		l.s.rebuild.note(response)
-		l.s.bad.delivered(hb.BadBlocks, response.GetTerm())
-		l.s.set.KeepQuarantine(response.GetDeletionsStopped())
-		l.s.orders.add(response.GetOrders(), l)
-	}
-	l.s.compare.handleResponse(l, response)
-	l.s.probes.handleResponse(probe, hb, response)
-	return response.GetWantFullReport(), nil
 }
 
 // newHeartbeat returns the next heartbeat, and the store's counter of changes up to which it reports the containers.

@@ -183,28 +183,34 @@ func (id *identity) knownDirs() (map[string]bool, error) {
 	return all, nil
 }
 
-// excludeMissing excludes new directories that were in use before: they are empty mount
-// points, or disks that have lost their data. It returns the others.
-func (id *identity) excludeMissing(fresh []string, known map[string]bool) (rest []string, err error) {
+// excludeMissing excludes directories that look new (fresh), but were in use before (known). They are empty mount
+// points, or disks that have lost their data. It returns the directories that are really new.
+func (id *identity) excludeMissing(fresh []string, known map[string]bool) (reallyNew []string, err error) {
 	for _, dir := range fresh {
-		f, err := id.fs.Open(path.Join(dir, newFile))
-		switch {
-		case err == nil: // the operator has declared the directory new
-			err = f.Close()
-		case isNotExist(err) && known[dir]:
-			id.dirs = slices.DeleteFunc(id.dirs, func(d string) bool { return d == dir })
-			id.exclude(dir, fmt.Errorf("%s is empty, but it had blocks: "+
-				"is its disk mounted? To use it as a new directory, create an empty file %q in it", dir, newFile))
-			continue
-		case isNotExist(err):
-			err = nil
-		}
+		declaredNew, err := id.isDeclaredNew(dir)
 		if err != nil {
 			return nil, err
 		}
-		rest = append(rest, dir)
+		if declaredNew || !known[dir] {
+			reallyNew = append(reallyNew, dir)
+			continue
+		}
+		id.dirs = slices.DeleteFunc(id.dirs, func(d string) bool { return d == dir })
+		id.exclude(dir, fmt.Errorf("%s is empty, but it had blocks: "+
+			"is its disk mounted? To use it as a new directory, create an empty file %q in it", dir, newFile))
 	}
-	return rest, nil
+	return reallyNew, nil
+}
+
+// isDeclaredNew reports whether an operator has created newFile in dir, to allow its use as a new directory.
+func (id *identity) isDeclaredNew(dir string) (bool, error) {
+	f, err := id.fs.Open(path.Join(dir, newFile))
+	if isNotExist(err) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	return true, f.Close()
 }
 
 // warnRemoved logs directories that were in use and are not configured any more.

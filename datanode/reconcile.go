@@ -52,7 +52,8 @@ func (o *orders) reconcile(ctx context.Context, what *dnpb.ReconcileContainer) e
 	return o.repairAndHeal(ctx, what)
 }
 
-// repairLog repairs a healthy log in place, and otherwise builds a new log.
+// repairLog repairs the blocks that the order names, or all blocks if it names none. A healthy log is repaired in
+// place. Otherwise a new log is built.
 func (o *orders) repairLog(ctx context.Context, what *dnpb.ReconcileContainer) error {
 	log := logOf(what)
 	start := time.Now()
@@ -61,29 +62,38 @@ func (o *orders) repairLog(ctx context.Context, what *dnpb.ReconcileContainer) e
 		return err
 	}
 	err = o.newReconcile(what, repair).run(ctx)
-	coversAllBlocks := len(what.GetLocals()) == 0
-	hasFinished := err == nil || errors.Is(err, ozerr.BlockNotFound) // the latter: except for lost blocks
-	if coversAllBlocks && hasFinished {
-		// Only closed containers are reconciled as a whole. This replica may be open if om did
-		// not know of it, for example because the datanode came back with another id.
-		err = cmp.Or(o.s.set.CloseLog(ctx, log), err)
-	}
-	if coversAllBlocks && errors.Is(err, ozerr.BlockNotFound) {
-		// The replica stays incomplete, of which a later leader must be told.
-		o.s.compare.rememberIncomplete(what.GetContainer())
-	}
-	if err == nil {
+	if len(what.GetLocals()) == 0 {
+		err = o.concludeFullRepair(ctx, what, err)
+	} else if err == nil {
 		o.s.bad.repaired(what.GetContainer(), what.GetLocals())
-	}
-	if err == nil && coversAllBlocks {
-		o.s.compare.setIncomplete(what.GetContainer(), false)
-		if removeErr := o.s.set.RemoveSpares(log); removeErr != nil {
-			o.s.log.Warn().Err(removeErr).Uint64("container", what.GetContainer()).Msg("removing a spare log failed")
-		}
 	}
 	o.s.log.Info().Err(err).Uint64("container", log.Container).Stringer("log", log.Shard).
 		Bool("new_log", repair.WritesNewLog()).Dur("took", time.Since(start)).Msg("container reconciled")
 	return err
+}
+
+// concludeFullRepair closes a log after a repair of all its blocks, and records whether it is complete now. It returns
+// the result of the order. repairErr is BlockNotFound if the repair has finished, but some blocks are lost.
+func (o *orders) concludeFullRepair(ctx context.Context, what *dnpb.ReconcileContainer, repairErr error) error {
+	if repairErr != nil && !errors.Is(repairErr, ozerr.BlockNotFound) {
+		return repairErr
+	}
+	log := logOf(what)
+	// om orders a full repair only for closed containers. Yet this replica may be open if om did not know of it, for
+	// example because the datanode came back with another id.
+	err := cmp.Or(o.s.set.CloseLog(ctx, log), repairErr)
+	if errors.Is(err, ozerr.BlockNotFound) {
+		o.s.compare.rememberIncomplete(what.GetContainer()) // a later leader must be told too
+	}
+	if err != nil {
+		return err
+	}
+	o.s.bad.repaired(what.GetContainer(), what.GetLocals())
+	o.s.compare.setIncomplete(what.GetContainer(), false)
+	if err := o.s.set.RemoveSpares(log); err != nil {
+		o.s.log.Warn().Err(err).Uint64("container", what.GetContainer()).Msg("removing a spare log failed")
+	}
+	return nil
 }
 
 // reconcile is a running ReconcileContainer order of om/repair. It copies blocks from other datanodes until the
@@ -117,31 +127,45 @@ func (o *orders) newReconcile(what *dnpb.ReconcileContainer, repair *store.Repai
 	}
 }
 
-// run reconciles the container, and finishes or aborts the repair. After an error a new log is discarded, whereas a
-// repair in place keeps what it has achieved. The error BlockNotFound tells om that the repair has finished, except for
-// blocks of which no source has a good copy.
+// run repairs the blocks, and then finishes or aborts the repair. After an error a new log is discarded, whereas a
+// repair in place keeps what it has achieved. The error BlockNotFound tells om that the repair has finished, but some
+// blocks are lost.
 func (r *reconcile) run(ctx context.Context) error {
-	err := r.reconcileAll(ctx)
-	if err == nil {
-		// A block that no source has is not lost if it was deleted meanwhile.
-		r.lost, err = stillUsed(ctx, r.leader, r.order.GetContainer(), r.lost)
-	}
-	err = cmp.Or(err, r.retryable) // a temporary failure of one block, which has not stopped the others
-	if err == nil && r.repair.WritesNewLog() {
-		err = r.checkOldLogMayGo()
-	}
+	err := r.repairBlocks(ctx)
 	if err != nil && r.repair.WritesNewLog() {
 		r.repair.Abort()
 		return err
 	}
-	finishErr := r.repair.Finish(ctx) // also after an error, to keep what was repaired in place
-	err = cmp.Or(err, finishErr)
-	if err == nil && len(r.lost) > 0 {
-		err = &lostError{r.lost,
+	finishErr := r.repair.Finish(ctx)
+	if err != nil || finishErr != nil {
+		return cmp.Or(err, finishErr)
+	}
+	if len(r.lost) > 0 {
+		return &lostError{r.lost,
 			ozerr.New(ozerr.BlockNotFound, "no source has good bytes of %d blocks of container %d, such as %d",
 				len(r.lost), r.order.GetContainer(), r.lost[0])}
 	}
-	return err
+	return nil
+}
+
+// repairBlocks repairs the blocks of the order. Blocks without a good copy end up in r.lost. If a new log is being
+// written, nil means that it may replace the old one.
+func (r *reconcile) repairBlocks(ctx context.Context) error {
+	err := r.reconcileAll(ctx)
+	if err != nil {
+		return err
+	}
+	// A block that no source has is not lost if it was deleted meanwhile.
+	if r.lost, err = stillUsed(ctx, r.leader, r.order.GetContainer(), r.lost); err != nil {
+		return err
+	}
+	if r.retryable != nil { // a temporary failure of one block, which has not stopped the others
+		return r.retryable
+	}
+	if r.repair.WritesNewLog() {
+		return r.checkOldLogMayGo()
+	}
+	return nil
 }
 
 // reconcileAll reconciles the blocks that the order names. If it names none, or a new log has to be filled, it goes
@@ -259,20 +283,12 @@ func (r *reconcile) storedBlocks(ctx context.Context, after, last uint64) (map[u
 	return stored, err
 }
 
-// reconcileBlock makes sure that the replica holds the block w, which om lists. With inOldLog, own describes the local
-// copy, which is used if it is good. Otherwise the block is fetched from the sources.
+// reconcileBlock makes sure that the replica holds the block w of om's list. It uses the local copy if that is good,
+// and otherwise fetches the block from the sources. own describes the local copy, and is valid only with inOldLog.
 func (r *reconcile) reconcileBlock(ctx context.Context, w wantedBlock, own store.Block, inOldLog, verify bool) error {
-	inOldLog = inOldLog && w.matches(own, r.shard)
-	if inOldLog {
-		var err error
-		// Keep verifies the block while it copies it. A repair in place trusts the block, unless it is told to verify,
-		// or an earlier repair could store only parts of it.
-		switch {
-		case r.repair.WritesNewLog():
-			err = r.repair.Keep(ctx, w.Local)
-		case verify, r.repair.HasRemains(w.Local):
-			err = r.repair.Verify(ctx, w.Local)
-		}
+	hasOwnCopy := inOldLog && w.matches(own, r.shard)
+	if hasOwnCopy {
+		err := r.useOwnCopy(ctx, w.Local, verify)
 		if err == nil {
 			r.repair.EndQuarantine(w.Local)
 			return nil
@@ -281,7 +297,7 @@ func (r *reconcile) reconcileBlock(ctx context.Context, w wantedBlock, own store
 			return err
 		}
 	}
-	err := r.fetch(ctx, w, inOldLog, r.put)
+	err := r.fetch(ctx, w, hasOwnCopy, r.put) // a damaged own copy can still contribute its intact units
 	switch {
 	case err == nil:
 		r.repair.EndQuarantine(w.Local)
@@ -289,11 +305,23 @@ func (r *reconcile) reconcileBlock(ctx context.Context, w wantedBlock, own store
 	case ctx.Err() != nil, errors.Is(err, errLocalStore):
 		return err
 	case isLost(err): // no source has the whole block intact
-		return r.keepRemains(ctx, w, inOldLog)
+		return r.keepRemains(ctx, w, hasOwnCopy)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.retryable = cmp.Or(r.retryable, err) // the order fails in the end, but the other blocks go on
+	return nil
+}
+
+// useOwnCopy keeps this datanode's copy of a block, or returns why it cannot. A new log gets a verified copy. A repair
+// in place trusts the block, unless verify is set or an earlier repair could store only parts of it.
+func (r *reconcile) useOwnCopy(ctx context.Context, local uint64, verify bool) error {
+	switch {
+	case r.repair.WritesNewLog():
+		return r.repair.Keep(ctx, local)
+	case verify, r.repair.HasRemains(local):
+		return r.repair.Verify(ctx, local)
+	}
 	return nil
 }
 

@@ -34,37 +34,40 @@ type blockSource interface {
 // putter is put or putRemains.
 type putter func(context.Context, blockSource, *store.Block) error
 
-// fetch assembles a block from the intact units of its replicas or, failing that, from its shards, and stores it with
-// put. withOwnCopy makes this datanode's damaged copy one of the sources. If all sources fail, fetch prefers a
-// transient error to a permanent one, so that the block does not count as lost while a retry may succeed.
+// fetch reads a block from the sources, and stores it with put. It tries the replicas first, and then the shards.
+// withOwnCopy makes this datanode's damaged copy one of the sources.
 func (r *reconcile) fetch(ctx context.Context, w wantedBlock, withOwnCopy bool, put putter) error {
-	var best error
-	// done records the result of an attempt in best, and reports whether no further source should be tried.
-	done := func(err error) bool {
-		isHopeless := ctx.Err() != nil || errors.Is(err, errLocalStore)
-		final := err == nil || isHopeless
-		hasTransientError := best != nil && !isLost(best)
-		if final || !hasTransientError {
-			best = ozerr.Wrap(ozerr.Unavailable, err, "block %d", w.Local) // nil stays nil, and a code is kept
-		}
-		return final
-	}
+	// Wrap passes nil on, and keeps the code of an error that has one.
+	withBlockID := func(err error) error { return ozerr.Wrap(ozerr.Unavailable, err, "block %d", w.Local) }
+	var failure error
 	replicas, shards := r.sources(withOwnCopy)
 	if len(replicas) > 0 {
 		src := r.readReplicas(w, replicas)
-		if done(put(ctx, src, &src.w.Block)) {
-			return best
+		err := put(ctx, src, &src.w.Block)
+		if err == nil || !otherSourceMayHelp(ctx, err) {
+			return withBlockID(err)
 		}
+		failure = withBlockID(err)
 	}
 	for scheme, holders := range shards {
-		if done(r.fetchPieces(ctx, w, scheme, holders, put)) {
-			return best
+		err := r.fetchPieces(ctx, w, scheme, holders, put)
+		if err == nil || !otherSourceMayHelp(ctx, err) {
+			return withBlockID(err)
+		}
+		// A transient failure is never overwritten. The block must not count as lost while a retry may succeed.
+		if failure == nil || isLost(failure) {
+			failure = withBlockID(err)
 		}
 	}
-	if best == nil {
+	if failure == nil {
 		return ozerr.New(ozerr.BlockNotFound, "no source for block %d", w.Local)
 	}
-	return best
+	return failure
+}
+
+// otherSourceMayHelp reports whether a fetch that has failed with err is worth repeating with another source.
+func otherSourceMayHelp(ctx context.Context, err error) bool {
+	return ctx.Err() == nil && !errors.Is(err, errLocalStore)
 }
 
 // fetchPieces reads a block from the holders of its shards in one scheme, and passes it to put.

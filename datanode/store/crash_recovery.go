@@ -145,58 +145,60 @@ func (c *container) saveReplayedRows() {
 }
 
 // load restores the container from its files: the index from the checkpoint, if that is usable, and the later changes
-// from the log.
+// from the log. After a read error the log may still be intact. leaveUnread then makes lookups fail, so that no block
+// is reported as absent.
 func (c *container) load(has foundFiles) error {
-	// headerLost without an error means that the header was recovered. ErrHeaderLost means that it is beyond recovery.
-	// After other errors the log may be intact, so leaveUnread makes lookups fail rather than report blocks as absent.
-	headerLost, err := c.loadHeader()
-	if errors.Is(err, format.ErrHeaderLost) {
+	headerRecovered, err := c.loadHeader()
+	if errors.Is(err, format.ErrHeaderLost) { // beyond recovery
 		return err
 	} else if err != nil {
 		return c.leaveUnread(err)
 	}
-	from := int64(format.FileHeaderSize)
-	c.checkpointed = from
-	var checkpointErr error // why a checkpoint could not be read that may be intact
+	c.checkpointed = format.FileHeaderSize
+	var checkpointErr error
 	if has.idx {
-		if cp, saved, err := c.loadCheckpoint(); err == nil {
-			c.index = saved
-			from = cp.covered
-			c.state.condition = storedCondition(cp.state)
-			c.checkpointed = cp.covered
-		} else if lacksDescriptors(err) {
-			return err
-		} else {
-			c.opt.Log.Warn().Err(err).Uint64("container", c.id).Msg("checkpoint is unusable, reading the whole log")
-			if !isDamage(err) {
-				checkpointErr = err
-			}
+		checkpointErr = c.restoreFromCheckpoint()
+		if lacksDescriptors(checkpointErr) {
+			return checkpointErr
 		}
 	}
+	from := c.checkpointed
 	res, err := c.replay(from)
-	hasLostRecords := len(res.Corrupt) > 0 || res.End < res.Size
-	// An unreadable checkpoint matters only if the log has lost records, which that checkpoint may still know.
-	if err == nil && hasLostRecords {
-		err = checkpointErr
-	}
 	if err != nil {
 		return c.leaveUnread(err)
 	}
-	return c.continueAfter(res, from, headerLost, has)
+	// An unreadable checkpoint matters only if the log has lost records, which that checkpoint may still know.
+	hasLostRecords := len(res.Corrupt) > 0 || res.End < res.Size
+	if hasLostRecords && checkpointErr != nil {
+		return c.leaveUnread(checkpointErr)
+	}
+	return c.continueAfter(res, from, headerRecovered, has)
+}
+
+// restoreFromCheckpoint takes the index and the state from the checkpoint at a start. A damaged checkpoint is skipped,
+// because the caller then reads the whole log. An error means that the file is unreadable now, but may be intact.
+func (c *container) restoreFromCheckpoint() error {
+	cp, saved, err := c.loadCheckpoint()
+	if lacksDescriptors(err) { // too many open files, which says nothing about the checkpoint
+		return err
+	}
+	if err != nil {
+		c.opt.Log.Warn().Err(err).Uint64("container", c.id).Msg("checkpoint is unusable, reading the whole log")
+		if isDamage(err) {
+			return nil
+		}
+		return err
+	}
+	c.index = saved
+	c.state.condition = storedCondition(cp.state)
+	c.checkpointed = cp.covered
+	return nil
 }
 
 // continueAfter prepares a log for use after its replay from an offset. A log with damage becomes unhealthy, and keeps
 // all its bytes. Any other log loses its torn tail.
 func (c *container) continueAfter(res format.Result, from int64, headerLost bool, has foundFiles) error {
-	if headerLost { // like any damaged log, this one is never truncated
-		res.Corrupt = append(res.Corrupt, format.Gap{End: format.FileHeaderSize})
-		res.End = res.UncutEnd
-	}
-	seemsTorn := res.End < res.Size && len(res.Corrupt) == 0
-	if seemsTorn && c.indexHasBadSector.Load() { // the unreadable checkpoint may show that the tail was durable
-		res.Corrupt = []format.Gap{{Off: res.End, End: res.Size}}
-		res.End = res.UncutEnd
-	}
+	res = c.withOtherDamage(res, headerLost)
 	if has.quar { // there is a file with blocks in quarantine
 		if err := c.loadQuarantine(); err != nil {
 			return c.leaveUnread(err)
@@ -224,6 +226,21 @@ func (c *container) continueAfter(res format.Result, from int64, headerLost bool
 		c.loadReason()
 	}
 	return nil
+}
+
+// withOtherDamage adds to the result of a scan the damage that the scan cannot see: a lost header, and a bad sector in
+// the checkpoint. A damaged log is never truncated, so its end moves behind all its bytes (UncutEnd).
+func (c *container) withOtherDamage(res format.Result, headerLost bool) format.Result {
+	if headerLost { // like any damaged log, this one is never truncated
+		res.Corrupt = append(res.Corrupt, format.Gap{End: format.FileHeaderSize})
+		res.End = res.UncutEnd
+	}
+	seemsTorn := res.End < res.Size && len(res.Corrupt) == 0
+	if seemsTorn && c.indexHasBadSector.Load() { // the unreadable checkpoint may show that the tail was durable
+		res.Corrupt = []format.Gap{{Off: res.End, End: res.Size}}
+		res.End = res.UncutEnd
+	}
+	return res
 }
 
 // isDamage reports whether an error shows that the content of a file is lost. After any other error, the file may be

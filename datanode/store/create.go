@@ -10,23 +10,23 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-// create creates the container, or returns it if another caller has.
-func (s *Set) create(ctx context.Context, id LogID) (c *container, err error) {
+// create creates the container. If another caller was faster, it returns the existing one.
+func (s *Set) create(ctx context.Context, id LogID) (*container, error) {
 	release, err := s.lockID(ctx, id.Container)
 	if err != nil {
 		return nil, err
 	}
-	c, err = s.find(id)
-	var d *disk
-	if errors.Is(err, ozerr.ContainerNotFound) {
-		d, err = s.diskFor(id)
-	}
-	if c != nil || err != nil { // it exists already, or cannot be created
+	if existing, err := s.find(id); !errors.Is(err, ozerr.ContainerNotFound) {
 		release()
-		return c, err
+		return existing, err
 	}
-	err = d.do(ctx, func() error { // keeps the id locked until the disk has answered, also after ctx
-		defer release()
+	d, err := s.diskFor(id)
+	if err != nil {
+		release()
+		return nil, err
+	}
+	err = d.do(ctx, func() error {
+		defer release() // here, because the creation may go on after ctx has ended
 		return s.createOn(d, id)
 	})
 	if err != nil {

@@ -130,38 +130,46 @@ func (d *disk) readUsage(query *usageQuery) {
 	close(query.done)
 }
 
-// takeSpace subtracts n bytes from the known free space before they are written. It returns DiskFull if that would
-// leave less than the reserve that this kind of work must keep free.
+// takeSpace subtracts n bytes from the known free space before they are written. It returns DiskFull if the write would
+// cut into the reserve. The size of the reserve depends on the kind of work.
 func (d *disk) takeSpace(n int64, work diskspace.Work) error {
 	if err := d.isolationErr(); err != nil {
 		return err
 	}
-	var reserve uint64
-	// The first round uses the remembered free space. Before a write is refused, a second round asks the disk.
-	for _, fresh := range []bool{false, true} {
-		u, _, err := d.space(fresh)
-		if err != nil && err != errOldUsage {
-			return ozerr.Wrap(ozerr.DiskFailed, err, "free space of %s", d.Dir)
-		}
-		reserve = d.keptFrom(work, u)
-		needed := reserve + uint64(n)
-		// A remembered value must show twice the reserve, because other datanodes on this file system may have written
-		// since. Together they could otherwise take the space that om needs.
-		if !fresh {
-			needed += reserve
-		}
-		if u.Free >= needed {
-			if work == diskspace.Compaction {
-				d.borrowed.Add(uint64(n)) // lowers the reserve meanwhile, so that writers lose no space
-			}
-			d.mu.Lock()
-			d.usage.Free -= min(d.usage.Free, uint64(n))
-			if d.query != nil { // its result will replace d.usage, and may not include these bytes
-				d.query.reserved += uint64(n)
-			}
-			d.mu.Unlock()
-			return nil
-		}
+	if err := d.checkSpaceFor(uint64(n), work); err != nil {
+		return err
+	}
+	if work == diskspace.Compaction {
+		d.borrowed.Add(uint64(n)) // lowers the reserve during the compaction, so that writers lose no space
+	}
+	d.mu.Lock()
+	d.usage.Free -= min(d.usage.Free, uint64(n))
+	if d.query != nil { // a running query of the disk will replace d.usage, and may not see these bytes
+		d.query.reserved += uint64(n)
+	}
+	d.mu.Unlock()
+	return nil
+}
+
+// checkSpaceFor returns DiskFull if n more bytes would cut into the reserve for this kind of work. It trusts the
+// remembered free space if that is ample, and otherwise asks the disk.
+func (d *disk) checkSpaceFor(n uint64, work diskspace.Work) error {
+	remembered, _, err := d.space(!askDisk)
+	if err != nil && err != errOldUsage { // with errOldUsage, the disk is only slow and the last values count
+		return ozerr.Wrap(ozerr.DiskFailed, err, "free space of %s", d.Dir)
+	}
+	// Twice the reserve, because other datanodes on this file system may have written since. Together they could
+	// otherwise take the space that om needs.
+	if remembered.Free >= 2*d.keptFrom(work, remembered)+n {
+		return nil
+	}
+	current, _, err := d.space(askDisk)
+	if err != nil && err != errOldUsage {
+		return ozerr.Wrap(ozerr.DiskFailed, err, "free space of %s", d.Dir)
+	}
+	reserve := d.keptFrom(work, current)
+	if current.Free >= reserve+n {
+		return nil
 	}
 	return fmt.Errorf("disk %s: %w", d.Dir, ozerr.New(ozerr.DiskFull, "only the reserve of %d bytes is left", reserve))
 }

@@ -51,23 +51,29 @@ func (s *Set) noteDrainProgress() {
 }
 
 // admit decides whether a write request may proceed. Before a planned stop (draining), only requests that end a begun
-// block may. A probe, with which an idle writer asks whether to go on, gets ozerr.ContainerClosed if the container is
-// no longer open. The writer then ends its block, and does not delay the closing.
+// block may.
 func (s *Set) admit(req *dnpb.WriteRequest) error {
 	commitsBegunBlock := req.GetCommit() && req.GetOffset() > 0
 	endsBlock := commitsBegunBlock || req.GetTruncate()
-	refused := s.draining.Load() && !endsBlock
-	open := true
-	if refused || req.GetProbe() { // these store nothing, but show that the writer is alive
+	if s.draining.Load() && !endsBlock {
 		if c, err := s.find(logFor(req)); err == nil {
-			open = c.noteWriter(req.GetBlock().GetLocal())
+			c.noteWriter(req.GetBlock().GetLocal()) // the writer is alive, so the stop waits for it to end its block
 		}
-	}
-	switch {
-	case refused:
 		return errDraining
-	case !open:
-		return ozerr.New(ozerr.ContainerClosed, "container %d is closing", req.GetBlock().GetContainer())
+	}
+	if req.GetProbe() {
+		return s.answerWriterProbe(req)
+	}
+	return nil
+}
+
+// answerWriterProbe notes that an idle writer is alive, and tells it whether to go on. ozerr.ContainerClosed makes the
+// writer end its block, so that it does not delay the closing.
+func (s *Set) answerWriterProbe(req *dnpb.WriteRequest) error {
+	if c, err := s.find(logFor(req)); err == nil {
+		if isOpen := c.noteWriter(req.GetBlock().GetLocal()); !isOpen {
+			return ozerr.New(ozerr.ContainerClosed, "container %d is closing", req.GetBlock().GetContainer())
+		}
 	}
 	return nil
 }

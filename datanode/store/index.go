@@ -244,19 +244,27 @@ func (b *builder) add(f format.Found) error {
 	return nil
 }
 
-// build returns the index. Of several rows for an id a deletion wins, otherwise the last
-// one, which a repair wrote in place of bad bytes.
+// build returns the index, with one row for each id. If an id has several rows, a deletion wins. Otherwise the latest
+// row wins, because a repair has written it in place of bad bytes.
 func (b *builder) build() index {
-	// CompactFunc keeps the first row of each id. So later rows are put first, and deletions (location 0) before those.
-	slices.Reverse(b.rows)
-	slices.SortStableFunc(b.rows, func(x, y row) int {
-		if c := cmp.Compare(x.local, y.local); c != 0 {
-			return c
-		}
-		return cmp.Compare(min(x.location, 1), min(y.location, 1)) // 0 for a deletion, 1 for any other row
-	})
+	// CompactFunc keeps the first row of each id, so the winner must come first.
+	slices.Reverse(b.rows) // latest first, which the stable sort preserves
+	slices.SortStableFunc(b.rows, byIDWithDeletionsFirst)
 	x := index{rows: slices.CompactFunc(b.rows, func(a, b row) bool { return a.local == b.local })}
 	x.isShard = b.isShard
 	x.countAll(x.rows)
 	return x
+}
+
+// byIDWithDeletionsFirst orders rows by id. Among the rows of one id, deletions come first.
+func byIDWithDeletionsFirst(a, b row) int {
+	switch {
+	case a.local != b.local:
+		return cmp.Compare(a.local, b.local)
+	case a.deleted() == b.deleted():
+		return 0
+	case a.deleted():
+		return -1
+	}
+	return 1
 }

@@ -69,17 +69,25 @@ func (c *container) inspect(ctx context.Context, records bool) error {
 	}
 	if records {
 		_ = c.file.DropCache(0, durable) // a hint, so that the records come from the disk
+		return c.inspectContent(ctx, end)
 	}
 	if err := c.checkHeader(); err != nil {
 		return err
 	}
-	if records {
-		if err := c.inspectRecords(ctx, end); err != nil {
-			return err
-		}
+	return c.restoreHeader() // checkHeader accepts one good copy of two, so the other may need a repair
+}
+
+// inspectContent checks the log's header, the records before the offset end, and the checkpoint. It returns the first
+// damage, or errHeaderRestored or errCheckpointRestored for damage that it has repaired.
+func (c *container) inspectContent(ctx context.Context, end int64) error {
+	if err := c.checkHeader(); err != nil {
+		return err
 	}
-	// The header has two copies, and checkHeader was satisfied with one. This repairs the other.
-	if err := c.restoreHeader(); err != nil || !records {
+	if err := c.inspectRecords(ctx, end); err != nil {
+		return err
+	}
+	// checkHeader accepts one good copy of two, so the other may need a repair.
+	if err := c.restoreHeader(); err != nil {
 		return err
 	}
 	repaired, err := c.repairCheckpoint(ctx)

@@ -12,9 +12,8 @@ import (
 // ampleSpace is the size of a container with default settings, in bytes.
 const ampleSpace = 5 << 30
 
-// pickDisk picks a healthy disk for a new log: one of those with the fewest logs that are being written, so that all
-// disks work at the same time. Among these, the chance is in proportion to the free space. Disks with much less space
-// than others are left out.
+// pickDisk picks a healthy disk for a new log. It leaves out disks with much less space than others. Of the rest, it
+// takes those that write the fewest logs, so that all disks work at the same time. Among these it draws lots.
 func (s *Set) pickDisk() (*disk, error) {
 	freeOf, err := s.freeSpaces()
 	if err != nil {
@@ -25,31 +24,38 @@ func (s *Set) pickDisk() (*disk, error) {
 	// A disk needs a quarter of the free space of the emptiest one, but ampleSpace (a whole container) is always
 	// enough. The minimum of one byte rules out full disks.
 	enough := max(min(slices.Max(freeOf)/4, ampleSpace), 1)
-	writing := s.writing()
+	activeLogs := s.writing()
 	fewestLogs := math.MaxInt
-	var best []int     // the disks with fewestLogs
-	total := uint64(0) // their free bytes
+	var leastBusy []int // indexes of the disks with fewestLogs
 	for i, d := range s.disks {
-		if freeOf[i] < enough || writing[d] > fewestLogs {
+		if freeOf[i] < enough || activeLogs[d] > fewestLogs {
 			continue
 		}
-		if writing[d] < fewestLogs {
-			fewestLogs = writing[d]
-			best = nil
-			total = 0
+		if activeLogs[d] < fewestLogs {
+			fewestLogs = activeLogs[d]
+			leastBusy = nil
 		}
-		best = append(best, i)
-		total += freeOf[i]
+		leastBusy = append(leastBusy, i)
 	}
-	// Draw one of the free bytes, and take the disk that has it.
-	at := rand.Uint64N(total)
-	for at >= freeOf[best[0]] {
-		at -= freeOf[best[0]]
-		best = best[1:]
-	}
-	d := s.disks[best[0]]
+	d := s.disks[drawByFreeSpace(leastBusy, freeOf)]
 	d.picked = s.opt.Now() // the next call counts the new log, even if that does not exist yet
 	return d, nil
+}
+
+// drawByFreeSpace returns one of the candidates, which are indexes into freeOf. The chance of each is in proportion to
+// its free bytes.
+func drawByFreeSpace(candidates []int, freeOf []uint64) int {
+	total := uint64(0)
+	for _, i := range candidates {
+		total += freeOf[i]
+	}
+	// Draw one of the free bytes, and find the disk that has it.
+	drawn := rand.Uint64N(total)
+	for drawn >= freeOf[candidates[0]] {
+		drawn -= freeOf[candidates[0]]
+		candidates = candidates[1:]
+	}
+	return candidates[0]
 }
 
 // freeSpaces returns the free bytes of each disk, or why none has any.

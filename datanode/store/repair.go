@@ -79,28 +79,30 @@ func (s *Set) repairInPlace(ctx context.Context, old *container,
 // about as much as the old log will give back.
 func (s *Set) startReplacement(ctx context.Context, old *container) (*container, error) {
 	old.mu.RLock()
-	size := max(old.allocated, old.liveSize())
+	oldSize := max(old.allocated, old.liveSize())
 	writable := old.state.isWritable()
 	old.mu.RUnlock()
 	d, err := s.pickDisk()
-	// If all disks are full, the reserve of the old log's own disk may still hold the copy.
 	if errors.Is(err, ozerr.DiskFull) && old.disk.isolationErr() == nil {
-		d = old.disk
-		err = nil
+		d = old.disk // all disks are full, but the reserve of this one may hold the copy
+	} else if err != nil {
+		return nil, err
 	}
-	isSameDisk := err == nil && d == old.disk
+	if d != old.disk {
+		return s.startRewrite(ctx, old.name, s.nextBorn(old), d)
+	}
 	// An unwritable log could not record its deletions, so the check would overestimate the size of its copy.
-	if isSameDisk && writable {
-		err = old.checkSpaceForRewrite()
+	if writable {
+		if err := old.checkSpaceForRewrite(); err != nil {
+			return nil, err
+		}
 	}
+	to, err := s.startRewrite(ctx, old.name, s.nextBorn(old), d)
 	if err != nil {
 		return nil, err
 	}
-	to, err := s.startRewrite(ctx, old.name, s.nextBorn(old), d)
-	if err == nil && isSameDisk {
-		to.borrowLimit = size + copyStep
-	}
-	return to, err
+	to.borrowLimit = oldSize + copyStep
+	return to, nil
 }
 
 // repairMissing handles findErr, the failure to find a log. If the log does not exist, it starts a repair that creates

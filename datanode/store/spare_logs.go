@@ -9,23 +9,31 @@ import (
 // and then the first disk came back. One log is used. The other is renamed to ID.aside and kept
 // as a spare until a repair has shown that nothing is missing.
 
-// addOpened makes c the container of its id, unless there is a better log.
+// addOpened adds c to the Set at a start. If another disk has a log of the same container, the better log is used, and
+// the other becomes a spare.
 func (s *Set) addOpened(c *container) {
 	s.mu.Lock()
-	used := s.byID[c.name]
-	spare := c
-	if used == nil || preferred(c, used) {
-		spare = used
-		used = c
+	other := s.byID[c.name]
+	isBest := other == nil || preferred(c, other)
+	if isBest {
 		s.byID[c.name] = c
 	}
 	s.mu.Unlock()
-	if spare == nil {
+	if other == nil {
 		return
 	}
-	err := errors.Join(spare.file.Close(), s.moveToSpare(spare))
-	s.opt.Log.Error().AnErr("error", err).Uint64("container", c.id).Str("used", used.disk.Dir).
-		Str("spare", spare.disk.Dir).Msg("a container is on two disks, keeping one log as a spare")
+	if isBest {
+		s.demoteToSpare(other, c)
+	} else {
+		s.demoteToSpare(c, other)
+	}
+}
+
+// demoteToSpare closes the worse of two logs of a container, and keeps its file as a spare.
+func (s *Set) demoteToSpare(worse, used *container) {
+	err := errors.Join(worse.file.Close(), s.moveToSpare(worse))
+	s.opt.Log.Error().AnErr("error", err).Uint64("container", used.id).Str("used", used.disk.Dir).
+		Str("spare", worse.disk.Dir).Msg("a container is on two disks, keeping one log as a spare")
 }
 
 // preferred reports whether a is the better log: the healthy one, else an unread one, else the later one, else

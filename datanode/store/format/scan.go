@@ -169,14 +169,7 @@ func (s *scanner) finish(from int64) (Result, error) {
 // offset of the first incomplete one, or cut if that is lower. A bad payload is excused if a later record deletes its
 // block, because a deletion erases the bytes.
 func (s *scanner) cutTail(cut int64) (int64, error) {
-	deleted := map[uint64]int64{} // by block: the offset of its delete record
-	for _, r := range s.tail {
-		if r.Type == Delete {
-			for _, local := range r.Deleted() {
-				deleted[local] = r.Off
-			}
-		}
-	}
+	deleted := s.deletionsInTail()
 	var excused []Found // records whose payload a later deletion may have punched
 	for _, r := range s.tail {
 		if r.Off >= cut {
@@ -203,6 +196,19 @@ func (s *scanner) cutTail(cut int64) (int64, error) {
 		}
 	}
 	return cut, nil
+}
+
+// deletionsInTail returns the blocks that the records in s.tail delete.
+func (s *scanner) deletionsInTail() map[uint64]int64 {
+	deleted := map[uint64]int64{} // by block: the offset of its delete record
+	for _, r := range s.tail {
+		if r.Type == Delete {
+			for _, local := range r.Deleted() {
+				deleted[local] = r.Off
+			}
+		}
+	}
+	return deleted
 }
 
 // payloadOK reports whether the payload of a record is complete and matches its checksum.

@@ -69,33 +69,43 @@ func (m *Mem) Crash(rng *rand.Rand) *Mem { return m.clone(rng) }
 func (m *Mem) clone(rng *rand.Rand) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	out := NewMem(m.capacity)
 	copies := map[*memNode]*memNode{}
 	// Each node is copied once, so that names of the same file still share it.
-	twin := func(n *memNode) *memNode {
+	copyOf := func(n *memNode) *memNode {
 		if copies[n] == nil {
 			copies[n] = n.clone(rng)
 		}
 		return copies[n]
 	}
 	if rng == nil {
-		for name, n := range m.live {
-			out.live[name] = twin(n)
-		}
-		for name, n := range m.durable {
-			out.durable[name] = twin(n)
-		}
-		return out
+		return m.copyAllNames(copyOf)
 	}
+	return m.copySurvivingNames(rng, copyOf)
+}
+
+// copyAllNames returns a file system with the same names, synced or not. m.mu is held.
+func (m *Mem) copyAllNames(copyOf func(*memNode) *memNode) *Mem {
+	out := NewMem(m.capacity)
+	for name, n := range m.live {
+		out.live[name] = copyOf(n)
+	}
+	for name, n := range m.durable {
+		out.durable[name] = copyOf(n)
+	}
+	return out
+}
+
+// copySurvivingNames returns a file system with the names that survive a power loss. A creation, rename or removal that
+// was not synced is undone half of the time. A lost directory takes its files with it. m.mu is held.
+func (m *Mem) copySurvivingNames(rng *rand.Rand, copyOf func(*memNode) *memNode) *Mem {
+	out := NewMem(m.capacity)
 	for _, name := range sortedNames(m.live, m.durable) { // parents before children
-		n := m.live[name]
-		old := m.durable[name]
-		// A creation, rename or removal that was not synced is undone half of the time.
-		if n != old && rng.IntN(2) == 0 {
-			n = old
+		survivor := m.live[name]
+		if synced := m.durable[name]; survivor != synced && rng.IntN(2) == 0 {
+			survivor = synced
 		}
-		if parent := out.live[path.Dir(name)]; n != nil && parent != nil {
-			out.live[name] = twin(n)
+		if parent := out.live[path.Dir(name)]; survivor != nil && parent != nil {
+			out.live[name] = copyOf(survivor)
 		}
 	}
 	out.durable = maps.Clone(out.live)
