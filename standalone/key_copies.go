@@ -31,10 +31,11 @@ func (f *oneFolder) recoverKeyFiles() error {
 		if err != nil {
 			continue // there is no usable copy; if the key is lost too, its server says what to do
 		}
-		if present, err := keyfile.Read(path); !errors.Is(err, keyfile.ErrLost) {
-			if err == nil && !keyfile.Keeps(present, spareContent) {
-				f.c.opts.Log.Warn().Str("file", path).Str("copy", spare).Msg("a key file lacks a key that its copy has")
-			}
+		present, err := keyfile.Read(path)
+		if err == nil && !keyfile.Keeps(present, spareContent) {
+			f.c.opts.Log.Warn().Str("file", path).Str("copy", spare).Msg("a key file lacks a key that its copy has")
+		}
+		if !errors.Is(err, keyfile.ErrLost) {
 			continue
 		}
 		if err := atomicfile.ReplaceFile(path, spareContent, atomicfile.Sync); err != nil {

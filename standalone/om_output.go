@@ -38,18 +38,19 @@ func (o *omOutput) Write(p []byte) (int, error) {
 
 // forward logs one line of om, and remembers it as the possible reason for an exit.
 func (o *omOutput) forward(line string) {
-	previous := o.last
-	o.last = strings.TrimSpace(line)
+	text := strings.TrimSpace(line)
 	if o.panic != "" { // the stack traces that follow a panic
-		o.log.Debug().Msg(o.last)
+		o.last = text
+		o.log.Debug().Msg(text)
 		return
 	}
 	if strings.HasPrefix(line, "panic:") || strings.HasPrefix(line, "fatal error:") {
-		o.panic = o.last
+		o.panic = text
 	}
 	var entry struct{ Level, Message, Error, Lib string }
 	if json.Unmarshal([]byte(line), &entry) != nil { // plain text, such as the output of Go's runtime
-		o.log.Warn().Msg(o.last)
+		o.last = text
+		o.log.Warn().Msg(text)
 		return
 	}
 	level := zerolog.WarnLevel
@@ -62,9 +63,8 @@ func (o *omOutput) forward(line string) {
 	if entry.Message != "ended" { // om's last line is left out, because keepRunning logs the exit with its reason
 		withFieldsOf(line, o.log.WithLevel(level)).Msg(entry.Message)
 	}
-	o.last = cmp.Or(entry.Error, entry.Message)
-	if entry.Level == zerolog.LevelWarnValue { // a warning does not explain an exit, so keep the earlier line
-		o.last = previous
+	if entry.Level != zerolog.LevelWarnValue { // a warning does not explain an exit
+		o.last = cmp.Or(entry.Error, entry.Message)
 	}
 }
 

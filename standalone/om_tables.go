@@ -52,15 +52,9 @@ func (p *journalOM) chooseLocation(ctx context.Context, last tablesLocation, fai
 			candidates = []*disks.Disk{rebuildOn}
 		}
 	}
-	for _, d := range candidates {
-		dir := filepath.Join(d.Path, p.set.Tables())
-		exists := func() error {
-			_, err := os.Stat(dir)
-			return err
-		}
-		mayReuse := isFirstOM && p.set.Tables() != "" // the tables from the server's last run
-		if mayReuse && p.set.Do(ctx, d, exists) == nil {
-			return tablesLocation{d, dir}, nil
+	if isFirstOM {
+		if tables, found := p.findTablesOfLastRun(ctx, candidates); found {
+			return tables, nil
 		}
 	}
 	if rebuildOn == nil {
@@ -72,6 +66,22 @@ func (p *journalOM) chooseLocation(ctx context.Context, last tablesLocation, fai
 	}
 	newName := disks.TablesPrefix + strings.ToLower(rand.Text()[:8])
 	return tablesLocation{rebuildOn, filepath.Join(rebuildOn.Path, newName)}, nil
+}
+
+// findTablesOfLastRun searches some disks for the tables from the server's last run. The labels record the name of
+// their folder, but not its disk.
+func (p *journalOM) findTablesOfLastRun(ctx context.Context, candidates []*disks.Disk) (_ tablesLocation, found bool) {
+	for _, d := range candidates {
+		dir := filepath.Join(d.Path, p.set.Tables())
+		checkExists := func() error {
+			_, err := os.Stat(dir)
+			return err
+		}
+		if p.set.Tables() != "" && p.set.Do(ctx, d, checkExists) == nil {
+			return tablesLocation{d, dir}, true
+		}
+	}
+	return tablesLocation{}, false
 }
 
 // checkDisk returns an error if a disk cannot be written to, unless it is only full.

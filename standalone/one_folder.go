@@ -102,11 +102,13 @@ func (f *oneFolder) drainTime() time.Duration { return 0 }
 
 // lockFolder creates the folder if necessary, and locks it.
 func (f *oneFolder) lockFolder(ctx context.Context) error {
-	prepare := func() error { return f.checkRightFolder(ctx) }
+	var err error
 	if f.c.opts.Ephemeral {
-		prepare = f.makeTemporary
+		err = f.makeTemporary()
+	} else {
+		err = f.checkRightFolder(ctx)
 	}
-	if err := prepare(); err != nil {
+	if err != nil {
 		return err
 	}
 	if err := dataformat.CheckDir(f.c.DataDir()); err != nil {

@@ -41,18 +41,24 @@ func onlyReads(n client.NodeInfo) bool {
 // tendReadOnly starts the datanode of each disk that was found to be read-only, if om still needs its data.
 // It stops the datanodes of lost disks once om no longer needs them, so that the disks can be unmounted.
 func (s *diskStore) tendReadOnly(nodes []client.NodeInfo) {
-	needed := func(id string) bool {
+	isNeeded := func(id string) bool {
 		return slices.ContainsFunc(nodes, func(n client.NodeInfo) bool {
 			return n.ID == id && n.OpState != string(ompb.Decommissioned)
 		})
 	}
 	for _, r := range s.running {
 		runsOnLostDisk := r.disk.Ended() != nil && isClosed(r.started)
-		if runsOnLostDisk && !slices.ContainsFunc(r.nodes, needed) {
+		if runsOnLostDisk && !slices.ContainsFunc(r.nodes, isNeeded) {
 			r.stop()
 		}
 	}
-	var tried []*disks.Disk // each Disk is tried once; examining a folder again creates a new Disk
+	s.startOnReadOnlyDisks(isNeeded)
+}
+
+// startOnReadOnlyDisks starts the needed datanodes of read-only disks. Each Disk gets one attempt. A folder gets
+// another attempt when it is examined again, because that creates a new Disk.
+func (s *diskStore) startOnReadOnlyDisks(isNeeded func(node string) bool) {
+	var tried []*disks.Disk // built anew, so that outdated Disks drop out
 	for d, node := range s.set.FoundReadOnly() {
 		if slices.Contains(s.triedReadOnly, d) {
 			tried = append(tried, d)
@@ -60,7 +66,7 @@ func (s *diskStore) tendReadOnly(nodes []client.NodeInfo) {
 		}
 		_, runs := s.c.nodes.byID.Load(node)
 		isStopped := s.running[d.Path] == nil && !runs
-		if isStopped && needed(node) {
+		if isStopped && isNeeded(node) {
 			const readOnly = true
 			s.startOn(d, readOnly)
 			tried = append(tried, d)

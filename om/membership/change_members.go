@@ -240,14 +240,13 @@ func (m *Member) watchMembership() {
 		if m.Leads() {
 			m.recordAddresses()
 		}
-		if !m.isLearner() {
-			if m.cfg.JoinOnly && m.Voters() < len(m.node.Roles()) { // another om is about to get its vote
-				m.noteDirectories(m.askPeers(m.ctx))
+		switch {
+		case m.isLearner():
+			if err := m.askForVote(); err != nil && m.ctx.Err() == nil {
+				m.log.Info().Err(err).Msg("still a learner")
 			}
-			continue
-		}
-		if err := m.askForVote(); err != nil && m.ctx.Err() == nil {
-			m.log.Info().Err(err).Msg("still a learner")
+		case m.cfg.JoinOnly && m.Voters() < len(m.node.Roles()): // another om is a learner
+			m.noteDirectories(m.askPeers(m.ctx))
 		}
 	}
 }

@@ -126,22 +126,33 @@ func UnpackInSteps(dir string, backup io.Reader, step func(*table.Txn) error) (i
 	if f == nil { // an fsm that comes with an error is closed below
 		return 0, 0, err
 	}
-	for err == nil {
-		if step != nil {
-			if err = f.view(step); err != nil {
-				break
-			}
-		}
-		err = recoverFaults(func() (err error) {
-			index, err = f.replayChanges(in, index)
-			return err
-		})
+	if err == nil {
+		err = f.replayUntilEOF(in, index, step)
 	}
 	if err == io.EOF { // the backup has no further record
 		err = nil
 	}
 	index, term = f.position()
 	return index, term, errors.Join(err, f.close())
+}
+
+// replayUntilEOF applies a backup's records of changes, which must continue directly after index. It returns io.EOF at
+// the end of the backup. step may be nil. Otherwise it gets a view of the table at the beginning and after each record.
+func (f *fsm) replayUntilEOF(in *bufio.Reader, index uint64, step func(*table.Txn) error) error {
+	for {
+		if step != nil {
+			if err := f.view(step); err != nil {
+				return err
+			}
+		}
+		err := recoverFaults(func() (err error) {
+			index, err = f.replayChanges(in, index)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
 }
 
 // replayChanges reads one record of a backup's changes, and applies its entries, which must continue directly after

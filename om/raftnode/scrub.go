@@ -155,6 +155,12 @@ func (n *Node) scrub(rest time.Duration) (err error) {
 	if errors.Is(err, ErrCorruptLog) && n.Checkpoint() == nil {
 		err = n.logs.verify(throttle)
 	}
+	n.reportScrubError(err)
+	return err
+}
+
+// reportScrubError ends the process after fatal damage, and logs other errors. err may be nil.
+func (n *Node) reportScrubError(err error) {
 	switch {
 	case errors.Is(err, table.ErrCorrupt): // the table reports its own failure
 	case n.isFatal(err):
@@ -164,5 +170,4 @@ func (n *Node) scrub(rest time.Duration) (err error) {
 	case err != nil && n.ctx.Err() == nil:
 		n.log.Warn().Err(err).Msg("could not verify the state, will retry")
 	}
-	return err
 }

@@ -54,14 +54,7 @@ func (s *logStore) verifySegments(dir string) error {
 	if err != nil {
 		return err
 	}
-	segments, err := storedSegments(dir)
-	var last uint64
-	for ; err == nil && len(segments) > 0; segments = segments[1:] {
-		err = recoverFaults(func() (err error) {
-			last, err = endOfSegment(dir, segments[0])
-			return err
-		})
-	}
+	last, err := lastStoredIndex(dir)
 	if err == nil && last < want {
 		err = fmt.Errorf("its files end at entry %d instead of %d", last, want)
 	}
@@ -69,6 +62,24 @@ func (s *logStore) verifySegments(dir string) error {
 		return fmt.Errorf("raft log %s: %w", dir, err)
 	}
 	return nil
+}
+
+// lastStoredIndex returns the index at which the files of the log end. It opens every segment, in order to find damage.
+func lastStoredIndex(dir string) (last uint64, err error) {
+	segments, err := storedSegments(dir)
+	if err != nil {
+		return 0, err
+	}
+	for _, info := range segments {
+		err = recoverFaults(func() (err error) {
+			last, err = endOfSegment(dir, info)
+			return err
+		})
+		if err != nil {
+			return 0, err
+		}
+	}
+	return last, nil
 }
 
 // storedSegments reads raft-wal's list of segments. It opens a copy of the file, because the original is locked.

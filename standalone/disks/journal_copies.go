@@ -456,13 +456,16 @@ func (d *Disk) checkFiles(names []string) error {
 	}
 	defer dir.Close()
 	present, err := dir.Readdirnames(0)
+	if err != nil {
+		return err
+	}
 	slices.Sort(present)
 	for _, name := range names {
-		if _, found := slices.BinarySearch(present, name); !found && err == nil {
+		if _, found := slices.BinarySearch(present, name); !found {
 			return fmt.Errorf("%s: %w", name, fs.ErrNotExist)
 		}
 	}
-	return err
+	return nil
 }
 
 // noteReplacedLog is an operation that sets logReplaced if the path of the open log file now leads to another file.

@@ -118,26 +118,37 @@ type merged struct {
 // where no copy has a valid record. Any bytes after that offset normally come from an interrupted write. However, each
 // record is synced before the next is written, so a valid record further on proves that the file is damaged.
 func merge(name string, copies [][]byte) (m merged, damaged bool) {
-	for more := true; more; {
-		more = false
-		for _, file := range copies {
-			if record := recordAt(file, name, len(m.content)); record != nil {
-				m.content = append(m.content, record...)
-				m.data = append(m.data, record[recordHead:])
-				m.last = binary.BigEndian.Uint64(record[indexOffset:])
-				more = true
-				break
-			}
+	for {
+		record := recordInAnyCopy(copies, name, len(m.content))
+		if record == nil {
+			return m, hasRecordAfter(copies, name, len(m.content))
 		}
+		m.content = append(m.content, record...)
+		m.data = append(m.data, record[recordHead:])
+		m.last = binary.BigEndian.Uint64(record[indexOffset:])
 	}
+}
+
+// recordInAnyCopy returns the record at an offset of a file, or nil if no copy has a valid record there.
+func recordInAnyCopy(copies [][]byte, name string, offset int) []byte {
 	for _, file := range copies {
-		for at := len(m.content) + 1; at < len(file); at++ {
+		if record := recordAt(file, name, offset); record != nil {
+			return record
+		}
+	}
+	return nil
+}
+
+// hasRecordAfter reports whether a valid record begins anywhere after the offset, in any copy of a file.
+func hasRecordAfter(copies [][]byte, name string, offset int) bool {
+	for _, file := range copies {
+		for at := offset + 1; at < len(file); at++ {
 			if bytes.HasPrefix(file[at:], []byte(recordMagic)) && recordAt(file, name, at) != nil {
-				return m, true
+				return true
 			}
 		}
 	}
-	return m, false
+	return false
 }
 
 // complete reports whether m holds all records of a file that is not the tail. next is the name of the file after it.

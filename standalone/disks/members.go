@@ -271,12 +271,12 @@ func (s *Set) join(ctx context.Context, d *Disk, old string) error {
 	}
 	err := s.change(ctx, func(next *state) {
 		next.Former = slices.DeleteFunc(next.Former, func(f Former) bool { return f.ID == earlier.ID })
-		// If the folder has the datanode of old, it is the same disk with a damaged label. Then old is dropped without
-		// becoming a former disk, and retire finds nothing to do.
 		if m := next.member(old); m != nil && slices.Contains(m.Nodes, d.node) {
+			// The folder has the datanode of old. So it is the same disk with a damaged label, and no disk is replaced.
 			next.drop(old)
+		} else {
+			next.retire(old, id)
 		}
-		next.retire(old, id)
 		joining := Member{ID: id, Nodes: earlier.Nodes, Returned: earlier.ID != ""}
 		next.Members = append(next.Members, s.describe(d, joining))
 	})
@@ -339,6 +339,12 @@ func (s *Set) add(ctx context.Context, d *Disk, force bool) error {
 		return ozerr.New(ozerr.InvalidRequest, "%s cannot be used: %v", d.Path, err)
 	}
 	// Any other error only says that the folder is no member, so it may still join as a new disk.
+	return s.addAsNew(ctx, d, force)
+}
+
+// addAsNew lets an examined folder join the store under a new id. It replaces a missing member with the same path.
+// A folder without data of the store must be empty and on a disk of its own, unless force is set.
+func (s *Set) addAsNew(ctx context.Context, d *Disk, force bool) error {
 	if err := s.checkAddable(d); err != nil {
 		return ozerr.New(ozerr.InvalidRequest, "%s cannot be used: %v", d.Path, err)
 	}

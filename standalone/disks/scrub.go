@@ -38,18 +38,21 @@ func (j Journal) Scrub() (damage []*ompb.Finding, err error) {
 		}
 	}
 	for _, o := range repairs {
-		path := filepath.Join(o.Path, o.value)
-		f := &ompb.Finding{Severity: ompb.Finding_NOTE, Text: path + " was damaged, and is written again"}
-		if o.err != nil {
-			f.Severity = ompb.Finding_WARNING
-			f.Text = path + " is missing or damaged: " + o.err.Error()
-		}
-		damage = append(damage, f)
+		damage = append(damage, findingOfRepair(o))
 	}
 	for _, f := range damage {
 		s.o.Log.Warn().Stringer("severity", f.Severity).Msg("scrub: " + f.Text)
 	}
 	return damage, err
+}
+
+// findingOfRepair describes an attempt to repair a file. repair.value is the file's path within its disk.
+func findingOfRepair(repair outcome[string]) *ompb.Finding {
+	path := filepath.Join(repair.Path, repair.value)
+	if err := repair.err; err != nil {
+		return &ompb.Finding{Severity: ompb.Finding_WARNING, Text: path + " is missing or damaged: " + err.Error()}
+	}
+	return &ompb.Finding{Severity: ompb.Finding_NOTE, Text: path + " was damaged, and is written again"}
 }
 
 // scrubTail marks the copies whose newest file differs, so that the file is written again. The caller holds s.writing.

@@ -53,23 +53,9 @@ func (s *Set) Status() Status {
 	st.FewCopies = len(now.Journal) < min(len(inUse), copies)
 	st.Bearable = copies - 1
 	for _, m := range now.Members {
-		// If all disks of the command line were lost, a start would have to search for the added ones. It looks at
-		// mount points and directly below them. Unnamed warns of the disks that it could miss.
-		isFoundBySearch := m.Path == m.Mount || filepath.Dir(m.Path) == m.Mount
-		if m.Added && !isFoundBySearch {
-			st.Unnamed = append(st.Unnamed, m.Path)
-		}
-		info := Info{Member: m, Trouble: s.whyMissing(m)}
-		for _, d := range s.working([]string{m.ID}) { // one disk or none
-			info.Trouble = nil
-			info.Journal = slices.Contains(now.Journal, m.ID)
-			info.Capacity, info.Free = d.Space()
-		}
-		st.Disks = append(st.Disks, info)
+		st.Disks = append(st.Disks, s.memberInfo(m, now))
 	}
-	if len(now.Members)-len(st.Unnamed) >= copies { // one of the other disks survives, and its label has all paths
-		st.Unnamed = nil
-	}
+	st.Unnamed = disksAStartCouldMiss(now.Members, copies-1)
 	for _, d := range s.all() {
 		listed := slices.ContainsFunc(st.Disks, func(i Info) bool { return i.Path == d.Path })
 		if err := d.Trouble(); err != nil && !listed {
@@ -80,6 +66,33 @@ func (s *Set) Status() Status {
 		return Status{Disks: st.Disks, Former: st.Former, Bearable: len(now.Members)}
 	}
 	return st
+}
+
+// memberInfo describes a member disk: its space if it works, or else why it is missing.
+func (s *Set) memberInfo(m Member, now state) Info {
+	info := Info{Member: m, Trouble: s.whyMissing(m)}
+	for _, d := range s.working([]string{m.ID}) { // one disk or none
+		info.Trouble = nil
+		info.Journal = slices.Contains(now.Journal, m.ID)
+		info.Capacity, info.Free = d.Space()
+	}
+	return info
+}
+
+// disksAStartCouldMiss returns the added disks that a start may not find after the given number of disk losses.
+// Added disks are not on the command line. A start learns their paths from the label of any other disk. Without
+// a label, it searches only the mount points and the folders directly below them.
+func disksAStartCouldMiss(members []Member, losses int) (paths []string) {
+	for _, m := range members {
+		isFoundBySearch := m.Path == m.Mount || filepath.Dir(m.Path) == m.Mount
+		if m.Added && !isFoundBySearch {
+			paths = append(paths, m.Path)
+		}
+	}
+	if findable := len(members) - len(paths); findable > losses { // one of them survives, with its label
+		return nil
+	}
+	return paths
 }
 
 // describeUnused describes a folder that has no disk of the store, for the reason why.

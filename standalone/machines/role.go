@@ -67,7 +67,7 @@ func (r *Role) Settings(topology Topology) map[string]string {
 // has marked as the replacement. Only one om can be replaced, because the two others must have the metadata.
 func (r *Role) forMachine(own Greeting, members, newcomers []Greeting) (*Role, error) {
 	role := &Role{Cluster: r.Cluster, Host: own.Host, OMs: slices.Clone(r.OMs)}
-	var vacant []*OM
+	var vacant []int // the indexes of the oms without a machine
 	for i, om := range role.OMs {
 		if own.Topology.Find(om.Host) != nil {
 			continue
@@ -75,22 +75,25 @@ func (r *Role) forMachine(own Greeting, members, newcomers []Greeting) (*Role, e
 		if host := presentHost(om.ID, own.Topology, members); host != "" {
 			role.OMs[i].Host = host
 		} else {
-			vacant = append(vacant, &role.OMs[i])
+			vacant = append(vacant, i)
 		}
 	}
 	if len(vacant) == 0 {
 		return role, nil
 	}
-	replacements := slices.DeleteFunc(slices.Clone(newcomers), func(g Greeting) bool {
-		isReplacement := g.MarkedNew && g.Data == ""
-		return !isReplacement || role.OMOn(g.Host) != ""
-	})
+	var replacements []string
+	for _, g := range newcomers {
+		isMarkedAndEmpty := g.MarkedNew && g.Data == ""
+		if isMarkedAndEmpty && role.OMOn(g.Host) == "" {
+			replacements = append(replacements, g.Host)
+		}
+	}
 	if len(vacant) > 1 || len(replacements) != 1 {
 		return nil, fmt.Errorf("the command line lacks %s, which runs a metadata server: add it, or if it has a "+
 			`new name, start it. If an empty machine replaces it, create an empty file "new" in a folder of that `+
-			"machine only, and restart that machine", vacant[0].Host)
+			"machine only, and restart that machine", role.OMs[vacant[0]].Host)
 	}
-	vacant[0].Host = replacements[0].Host
+	role.OMs[vacant[0]].Host = replacements[0]
 	return role, nil
 }
 

@@ -28,19 +28,9 @@ func defaultFolders(host string) []string {
 // dataDirs returns the folders for the data: the arguments, or MINIO_VOLUMES, or the one of the
 // image. In a cluster, they are URLs. It refuses folders with the data of MinIO.
 func dataDirs(env *environment, args []string) ([]string, error) {
-	volumes := env.get("MINIO_VOLUMES") // read in any case, so that it is not reported as unsupported
-	if len(args) == 0 {
-		args = strings.Fields(volumes)
-	}
-	for _, dir := range imageDirs {
-		if len(args) > 0 {
-			break
-		}
-		if found, err := presence.Exists(dir); err != nil {
-			return nil, err
-		} else if found {
-			args = []string{dir}
-		}
+	args, err := argumentsOrDefault(env, args)
+	if err != nil {
+		return nil, err
 	}
 	var dirs []string
 	for _, arg := range args {
@@ -61,4 +51,26 @@ func dataDirs(env *environment, args []string) ([]string, error) {
 			"use another folder, and copy the buckets with \"ozone s3 import\"", dirs[0])
 	}
 	return dirs, err
+}
+
+// argumentsOrDefault returns args. Without any, it falls back to MINIO_VOLUMES, and then to the data folder of a
+// container image.
+func argumentsOrDefault(env *environment, args []string) ([]string, error) {
+	volumes := strings.Fields(env.get("MINIO_VOLUMES")) // read in any case, so that it is not reported as unsupported
+	if len(args) > 0 {
+		return args, nil
+	}
+	if len(volumes) > 0 {
+		return volumes, nil
+	}
+	for _, dir := range imageDirs {
+		found, err := presence.Exists(dir)
+		if err != nil {
+			return nil, err
+		}
+		if found {
+			return []string{dir}, nil
+		}
+	}
+	return nil, nil
 }

@@ -17,23 +17,24 @@ func configureSchemes(c *conf.Config, env *environment, mostShards func(parity i
 	const classes = "mini.s3g.storage.classes"
 	// That setting is a list of CLASS=scheme, to which the variable for reduced redundancy adds one entry.
 	classesPrefix := strings.Join(append(c.Strings(classes), "REDUCED_REDUNDANCY="), ",")
-	for _, v := range []struct{ variable, key, prefix string }{
-		{"MINIO_STORAGE_CLASS_STANDARD", "mini.om.encoding.default", ""},
-		{"MINIO_STORAGE_CLASS_RRS", classes, classesPrefix},
-	} {
-		value := env.get(v.variable)
+	setFrom := func(variable, key, prefix string) error {
+		value := env.get(variable)
 		if value == "" {
-			continue
+			return nil
 		}
 		scheme, err := schemeOf(value, mostShards)
 		if err == nil {
-			err = env.apply(c, v.variable, map[string]string{v.key: v.prefix + scheme})
+			err = env.apply(c, variable, map[string]string{key: prefix + scheme})
 		}
 		if err != nil {
-			return cli.Usagef("%s: %v", v.variable, err)
+			return cli.Usagef("%s: %v", variable, err)
 		}
+		return nil
 	}
-	return nil
+	if err := setFrom("MINIO_STORAGE_CLASS_STANDARD", "mini.om.encoding.default", ""); err != nil {
+		return err
+	}
+	return setFrom("MINIO_STORAGE_CLASS_RRS", classes, classesPrefix)
 }
 
 // The largest schemes.
