@@ -85,8 +85,8 @@ func gatewaysWithout(gateways []*ompb.AnnounceGateway, key *ompb.KeyUse) (titles
 	}
 	for _, gateway := range gateways {
 		// A gateway without any keys is named only if no other gateway has the key.
-		counts := len(gateway.EncryptionKeys) > 0 || !decrypts(gateways, key)
-		if counts && !slices.Contains(gateway.EncryptionKeys, key.Fingerprint()) {
+		mayBeNamed := len(gateway.EncryptionKeys) > 0 || !decrypts(gateways, key)
+		if mayBeNamed && !slices.Contains(gateway.EncryptionKeys, key.Fingerprint()) {
 			titles = append(titles, gateway.Title())
 		}
 	}

@@ -36,11 +36,11 @@ type Count struct {
 // Counter keeps a leader's Count. A count reads the rows of all objects, so it runs only on request, when the
 // keys of the gateways have changed, and while mayBeRotating is true. The zero value is ready.
 type Counter struct {
-	mu        sync.Mutex
-	last      Count
-	next      time.Time // of the next regular count
-	questions map[string]question
-	keyrings  []string // those of the gateways when the last count began
+	mu          sync.Mutex
+	lastCount   Count
+	nextCountAt time.Time // of the next regular count
+	questions   map[string]question
+	keyrings    []string // those of the gateways when the last count began
 
 	begun, finished, wanted int // numbers of counts
 }
@@ -66,7 +66,7 @@ func (c *Counter) Poll(id string) (_ Count, ok bool) {
 	q.polled = time.Now()
 	c.questions[id] = q
 	c.wanted = max(c.wanted, q.count)
-	return c.last, c.finished >= q.count
+	return c.lastCount, c.finished >= q.count
 }
 
 // Last returns the last count while a rotation of keys may be going on. At other times, counts do not repeat and the
@@ -75,7 +75,7 @@ func (c *Counter) Last(tx *table.Txn, gateways []*ompb.AnnounceGateway) (last Co
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if mayBeRotating(tx, gateways) {
-		return c.last
+		return c.lastCount
 	}
 	for _, key := range table.Backup.Get(tx, nil).GetKeys() {
 		if key.UnusedSinceNs != 0 && !encrypts(gateways, key) {
@@ -90,8 +90,8 @@ func (c *Counter) Last(tx *table.Txn, gateways []*ompb.AnnounceGateway) (last Co
 func (c *Counter) Lacking(tx *table.Txn, gateways []*ompb.AnnounceGateway) (lines []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	keys := c.last.Keys
-	isCounted := !c.last.At.IsZero()
+	keys := c.lastCount.Keys
+	isCounted := !c.lastCount.At.IsZero()
 	if !isCounted {
 		keys = table.Backup.Get(tx, nil).GetKeys()
 	}
@@ -129,14 +129,14 @@ func canRecord(tx *table.Txn) bool { return state.FeatureLevel(tx) >= 2 }
 // CountIfDue counts the objects that need each encryption key, if that is due, and records which keys are in use. Calls
 // must not overlap.
 func (c *Counter) CountIfDue(ctx context.Context, node *raftnode.Node, gateways []*ompb.AnnounceGateway) error {
-	changing, err := raftnode.Read(node, func(tx *table.Txn) bool { return mayBeRotating(tx, gateways) })
-	if err != nil || !c.begin(changing, keyringsOf(gateways)) {
+	rotating, err := raftnode.Read(node, func(tx *table.Txn) bool { return mayBeRotating(tx, gateways) })
+	if err != nil || !c.beginIfDue(rotating, keyringsOf(gateways)) {
 		return err
 	}
 	if err := node.ReadIndex(ctx); err != nil {
 		return err
 	}
-	result := c.last // only this function writes it
+	result := c.lastCount // only this function writes it
 	var record *ompb.RecordKeyUses
 	err = node.View(func(tx *table.Txn) (err error) {
 		result.At = time.Now()
@@ -156,9 +156,9 @@ func (c *Counter) CountIfDue(ctx context.Context, node *raftnode.Node, gateways 
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.next = time.Now().Add(rest)
+	c.nextCountAt = time.Now().Add(rest)
 	if err == nil {
-		c.last = result
+		c.lastCount = result
 		// Counts are numbered, and callers of Poll wait for this number.
 		c.finished = c.begun
 	}
@@ -183,15 +183,15 @@ func keyringsOf(gateways []*ompb.AnnounceGateway) (keyrings []string) {
 	return slices.Compact(keyrings)
 }
 
-// begin reports whether a count is due, and then gives it the next number, c.begun. changing says that a rotation of
-// keys may be going on, during which counts repeat regularly. keyrings are the gateways' lists of keys.
-func (c *Counter) begin(changing bool, keyrings []string) bool {
+// beginIfDue reports whether a count is due, and then gives it the next number, c.begun. rotating says that a rotation
+// of keys may be going on, during which counts repeat regularly. keyrings are the gateways' lists of keys.
+func (c *Counter) beginIfDue(rotating bool, keyrings []string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	keysDiffer := len(keyrings) > 0 && !slices.Equal(keyrings, c.keyrings)
 	isAskedFor := c.wanted > c.finished // a caller of Poll waits
 	isOutdated := c.begun > 0 && keysDiffer
-	isScheduled := changing && !time.Now().Before(c.next)
+	isScheduled := rotating && !time.Now().Before(c.nextCountAt)
 	isNeeded := isAskedFor || isOutdated
 	if !isNeeded && !isScheduled {
 		return false

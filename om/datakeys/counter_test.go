@@ -4,11 +4,11 @@ import "testing"
 
 func TestOtherKeysAreCountedAtOnce(t *testing.T) {
 	var c Counter
-	c.begin(true, []string{"[new old]"})
-	if c.begin(false, []string{"[new old]"}) || c.begin(false, nil) {
+	c.beginIfDue(true, []string{"[new old]"})
+	if c.beginIfDue(false, []string{"[new old]"}) || c.beginIfDue(false, nil) {
 		t.Error("a count is due although no gateway has other keys")
 	}
-	if !c.begin(false, []string{"[new]"}) {
+	if !c.beginIfDue(false, []string{"[new]"}) {
 		t.Error("no count is due after a key was removed")
 	}
 }

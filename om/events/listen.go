@@ -30,12 +30,12 @@ type recentEvent struct {
 // Recent keeps the latest events of all buckets in memory. Every om has them, because every om
 // applies every change. So clients that listen miss nothing when another om becomes the leader.
 type Recent struct {
-	mu     sync.Mutex
-	slab   []byte        // the unused rest of the latest buffer
-	events []recentEvent // a ring of maxRecent, once it is full
-	oldest int           // its first event
-	last   uint64        // index of the latest event
-	next   chan struct{} // closed by the next Add; nil if no client waits
+	mu        sync.Mutex
+	slab      []byte        // the unused rest of the latest buffer
+	events    []recentEvent // a ring of maxRecent, once it is full
+	oldest    int           // its first event
+	lastIndex uint64        // index of the latest event
+	added     chan struct{} // closed by the next Add; nil if no client waits
 }
 
 // Add adds the events of one or more raft entries. Once the ring is full, each event replaces the oldest one.
@@ -49,12 +49,12 @@ func (r *Recent) Add(events []*ompb.EventInfo) {
 			r.events[r.oldest] = r.encode(e)
 			r.oldest = (r.oldest + 1) % maxRecent
 		}
-		r.last = e.Index
+		r.lastIndex = e.Index
 	}
 	// Wake the listeners that wait for events.
-	if r.next != nil {
-		close(r.next)
-		r.next = nil
+	if r.added != nil {
+		close(r.added)
+		r.added = nil
 	}
 }
 
@@ -83,11 +83,11 @@ func (r *Recent) since(index uint64) (events []recentEvent, last uint64, more <-
 		events = append(events, e)
 	}
 	slices.Reverse(events)
-	if r.next == nil {
-		r.next = make(chan struct{})
+	if r.added == nil {
+		r.added = make(chan struct{})
 	}
 	// The index is never 0, because Listen takes that for a client's first request.
-	return events, max(r.last, index, 1), r.next
+	return events, max(r.lastIndex, index, 1), r.added
 }
 
 // Listen waits until the bucket has an event that the request asks for, and returns a page of those

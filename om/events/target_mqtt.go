@@ -17,9 +17,9 @@ import (
 // service 1: an event counts as delivered when the broker has acknowledged its message.
 type mqttTarget struct {
 	*broker
-	topic  string
-	socket net.Conn // nil: not connected
-	last   uint16   // id of the last message
+	topic     string
+	socket    net.Conn // nil: not connected
+	messageID uint16   // id of the last message
 }
 
 // newMQTT takes mqtt://host:1883/topic, or mqtts:// with TLS.
@@ -91,15 +91,15 @@ func (t *mqttTarget) exchange(ctx context.Context, messages []payload) error {
 	return within(ctx, t.socket, func() error {
 		waiting := map[uint16]bool{}
 		for _, m := range messages {
-			t.last++
-			if t.last == 0 { // the counter has wrapped around, and 0 is not a valid id
-				t.last++
+			t.messageID++
+			if t.messageID == 0 { // the counter has wrapped around, and 0 is not a valid id
+				t.messageID++
 			}
-			waiting[t.last] = true
+			waiting[t.messageID] = true
 			p := packets.NewControlPacket(packets.Publish).(*packets.PublishPacket)
 			p.Qos = 1
 			p.TopicName = t.topic
-			p.MessageID = t.last
+			p.MessageID = t.messageID
 			p.Payload = m.body
 			if err := p.Write(t.socket); err != nil {
 				return err

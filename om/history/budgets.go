@@ -17,9 +17,9 @@ import (
 
 // survey caches how much of a bucket's history is protected, because computing that reads the whole history.
 type survey struct {
-	of        [3]uint64 // the bucket's Objects, Bytes and firstRecent when it was surveyed
+	inputs    [3]uint64 // the bucket's Objects, Bytes and firstRecent when it was surveyed
 	protected uint64    // bytes
-	again     time.Time // the earliest time of the next survey, so that surveys take little of the time
+	notBefore time.Time // the earliest time of the next survey, so that surveys take little of the time
 }
 
 // keepBudgets evicts past versions that exceed one of two budgets: a bucket's quota, and the store's budget for all
@@ -66,17 +66,16 @@ func (s *Service) byUnprotected(buckets []bucket) ([]bucket, error) {
 	buckets = slices.Clone(buckets)
 	err := s.node.View(func(tx *table.Txn) error {
 		for i, b := range buckets {
-			// A survey reads a whole history, so its result is cached, with the three values of the bucket that it is
-			// of.
+			// A survey reads a whole history, so its result is cached until one of three inputs changes.
 			last := &s.ledgerOf(b).survey
-			of := [3]uint64{b.Objects, b.Bytes, b.firstRecent}
+			inputs := [3]uint64{b.Objects, b.Bytes, b.firstRecent}
 			began := time.Now()
-			hasChanged := last.of != of
-			isAffordable := b.Objects <= smallHistory || !began.Before(last.again)
+			hasChanged := last.inputs != inputs
+			isAffordable := b.Objects <= smallHistory || !began.Before(last.notBefore)
 			if hasChanged && isAffordable {
 				protected := state.ProtectedBytes(tx, b.id, b.BucketHistory, b.firstRecent)
 				rest := 100 * time.Since(began) // so the surveys of a bucket take about 1 % of the time
-				*last = survey{of: of, protected: protected, again: time.Now().Add(rest)}
+				*last = survey{inputs: inputs, protected: protected, notBefore: time.Now().Add(rest)}
 			}
 			buckets[i].unprotected = b.Bytes - min(b.Bytes, last.protected)
 		}

@@ -18,14 +18,14 @@ import (
 
 // demand is an amount of history that has to be evicted.
 type demand struct {
-	where string // where space is short, or "" if a budget is exceeded
-	rows  bool   // left counts past versions rather than bytes
-	left  uint64
-	freed uint64 // bytes, so far
+	where          string // where space is short, or "" if a budget is exceeded
+	countsVersions bool   // left counts past versions rather than bytes
+	left           uint64
+	freed          uint64 // bytes, so far
 }
 
 func (d *demand) measure(objects, bytes uint64) uint64 {
-	if d.rows {
+	if d.countsVersions {
 		return objects
 	}
 	return bytes
@@ -33,9 +33,9 @@ func (d *demand) measure(objects, bytes uint64) uint64 {
 
 // pass selects the past versions that one scan of a bucket's removals evicts.
 type pass struct {
-	maxLife time.Duration // only versions with a shorter lifetime; 0 means no limit
-	undone  bool          // also what an administrator's undo has replaced
-	young   bool          // also originals, if they are younger than a day
+	maxLife            time.Duration // only versions with a shorter lifetime; 0 means no limit
+	alsoUndone         bool          // also what an administrator's undo has replaced
+	alsoYoungOriginals bool          // also originals, if they are younger than a day
 }
 
 // ledger holds the progress of eviction in one bucket. It is kept in memory, so a new leader starts over.
@@ -70,7 +70,7 @@ func (s *Service) evictUnprotected(ctx context.Context, a agenda, b bucket, d *d
 		}
 	}
 	// What was removed more than a day ago, or has left the window, goes before the recent, long-lived versions.
-	if old := max(a.dayAgo, b.dueUpTo); b.nextRemoval != 0 && b.nextRemoval <= old {
+	if old := max(a.dayAgo, b.expiredUpTo); b.nextRemoval != 0 && b.nextRemoval <= old {
 		if _, stop, err = s.drop(ctx, b, &ompb.ExpireHistory{ToIndex: old}, d); stop || err != nil {
 			return stop, err
 		}
@@ -98,7 +98,7 @@ func (s *Service) thin(ctx context.Context, a agenda, b bucket, p pass, d *deman
 		ToIndex:     a.applied,
 		WrittenFrom: firstEvictableWrite(a, b, p),
 		MaxLifeNs:   int64(p.maxLife),
-		KeepUndone:  !p.undone,
+		KeepUndone:  !p.alsoUndone,
 	}
 	var next uint64
 	err = s.node.View(func(tx *table.Txn) error {
@@ -129,7 +129,7 @@ func firstEvictableWrite(a agenda, b bucket, p pass) uint64 {
 		// A young fork with an expiry has only recent copies, although they have the dates of the source. So nothing is
 		// spared. The value is 1 because 0 would turn thinning off.
 		return 1
-	case p.young:
+	case p.alsoYoungOriginals:
 		// Spare only what may be older than a day.
 		return a.oldUpTo + 1
 	}
@@ -142,7 +142,7 @@ func firstEvictableWrite(a agenda, b bucket, p pass) uint64 {
 func (s *Service) drop(ctx context.Context, b bucket, op *ompb.ExpireHistory,
 	d *demand) (dropped *ompb.Dropped, stop bool, err error) {
 	op.BucketId = b.id
-	if d.rows {
+	if d.countsVersions {
 		op.MaxObjects = d.left
 	} else {
 		op.MaxBytes = d.left
@@ -159,7 +159,7 @@ func (s *Service) drop(ctx context.Context, b bucket, op *ompb.ExpireHistory,
 	d.freed += dropped.GetFreedBytes()
 	s.ledgerOf(b).evicted += dropped.GetFreedBytes()
 	// The status warns of the shortage only if versions were dropped that may still have been in the undo window.
-	evictedEarly := dropped.GetObjects() > 0 && op.ToIndex > b.dueUpTo
+	evictedEarly := dropped.GetObjects() > 0 && op.ToIndex > b.expiredUpTo
 	if isShortage && evictedEarly {
 		s.noteShortage(d.where)
 	}

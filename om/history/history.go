@@ -60,13 +60,13 @@ type Service struct {
 	freeSpace func() Space
 	metrics   *metrics
 
-	steps    int                // of the last round, see bucketsPerStep
-	resting  int                // intervals until the next round
-	ledgers  map[uint64]*ledger // by bucket
-	shortage atomic.Pointer[shortage]
-	held     atomic.Pointer[[]string] // see Held
-	past     atomic.Pointer[uint64]   // see PastBytes
-	examined atomic.Uint64            // see HasExamined
+	steps     int                // of the last round, see bucketsPerStep
+	resting   int                // intervals until the next round
+	ledgers   map[uint64]*ledger // by bucket
+	shortage  atomic.Pointer[shortage]
+	held      atomic.Pointer[[]string] // see Held
+	pastBytes atomic.Pointer[uint64]   // see PastBytes
+	examined  atomic.Uint64            // see HasExamined
 
 	sharing   sharing
 	shared    atomic.Pointer[map[uint64]measured] // the result of the last complete measurement, see OwnBytes
@@ -127,7 +127,7 @@ type bucket struct {
 	*ompb.BucketHistory
 	id          uint64
 	nextRemoval uint64 // raft index of the oldest removal that may expire; 0: there is none
-	dueUpTo     uint64 // removals up to this raft index have left the window
+	expiredUpTo uint64 // removals up to this raft index have left the window
 
 	// These fields are set only if the bucket has past versions.
 	firstRecent uint64 // raft index of the first removal of the last day within the window; 0: there is none
@@ -193,7 +193,7 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 	}
 	note(s.watch(ctx, a))
 	for _, b := range a.buckets {
-		hasDueVersions := b.nextRemoval != 0 && b.nextRemoval <= b.dueUpTo
+		hasDueVersions := b.nextRemoval != 0 && b.nextRemoval <= b.expiredUpTo
 		if hasDueVersions && !a.restored {
 			note(s.pages(ctx, b, s.expireDue))
 		}
@@ -214,14 +214,14 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 	return more, errors.Join(errs...)
 }
 
-// noteBuckets updates the metrics and the size of rounds, and forgets the ledgers of histories that are gone. buckets
-// are sorted by id.
+// noteBuckets updates what depends on the list of buckets: the metrics, the cached total for PastBytes, and the size of
+// rounds. It also forgets the eviction progress (the ledger) of histories that are gone. buckets are sorted by id.
 func (s *Service) noteBuckets(buckets []bucket) {
-	bytes := uint64(s.metrics.count(buckets, s.OwnBytes))
+	bytes := uint64(s.metrics.setTotals(buckets, s.OwnBytes))
 	if len(buckets) >= bucketsPerStep { // too many for PastBytes to add up at each call
-		s.past.Store(&bytes)
+		s.pastBytes.Store(&bytes)
 	} else {
-		s.past.Store(nil)
+		s.pastBytes.Store(nil)
 	}
 	maps.DeleteFunc(s.ledgers, func(id uint64, _ *ledger) bool {
 		_, exists := slices.BinarySearchFunc(buckets, id,
@@ -233,7 +233,7 @@ func (s *Service) noteBuckets(buckets []bucket) {
 
 // PastBytes returns the OwnBytes of all histories. If there are many buckets, the value is cached from the last round.
 func (s *Service) PastBytes(tx *table.Txn) (sum uint64) {
-	if counted := s.past.Load(); counted != nil {
+	if counted := s.pastBytes.Load(); counted != nil {
 		return *counted
 	}
 	for row, h := range table.Histories.Scan(tx, nil, nil) {
@@ -256,12 +256,12 @@ func (s *Service) readAgenda(tx *table.Txn) agenda {
 	a.restored = state.Paused(tx)
 	for row, h := range table.Histories.Scan(tx, nil, nil) {
 		window := state.Window(all, h)
-		b := bucket{BucketHistory: h, id: binary.BigEndian.Uint64(row), dueUpTo: ends.index(window)}
+		b := bucket{BucketHistory: h, id: binary.BigEndian.Uint64(row), expiredUpTo: ends.index(window)}
 		if h.Objects > 0 {
 			b.nextRemoval = state.NextRemoval(tx, b.id, h.SweptTo)
 			// firstRecent is the first removal that is both younger than a day and inside the undo window.
 			b.firstRecent = b.nextRemoval
-			if old := max(a.dayAgo, b.dueUpTo); b.nextRemoval != 0 && b.nextRemoval <= old {
+			if old := max(a.dayAgo, b.expiredUpTo); b.nextRemoval != 0 && b.nextRemoval <= old {
 				b.firstRecent = state.NextRemoval(tx, b.id, table.RemovalKey(b.id, old+1, 0))
 			}
 			info := state.BucketOf(tx, h)

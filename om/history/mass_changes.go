@@ -25,12 +25,13 @@ type watched struct {
 	series         series
 	slow           slowChanges
 	renames        renames
-	fresh          freshRenames
+	freshRenames   freshRenames
 	unsaved        bool // the list has changed since its routines were stored
 }
 
 func newWatched() *watched {
-	return &watched{series: series{latest: map[string]*ompb.ChangeSet{}}, slow: slowChanges{}, fresh: freshRenames{}}
+	return &watched{series: series{latest: map[string]*ompb.ChangeSet{}}, slow: slowChanges{},
+		freshRenames: freshRenames{}}
 }
 
 type changeSetID struct {
@@ -117,7 +118,7 @@ func (s *Service) watches(b bucket) bool {
 // young for the slow changes.
 func (w *watched) read(tx *table.Txn, b bucket, dayAgo uint64, now time.Time) {
 	count := func(r *ompb.Removal, index uint64, original *ompb.KeyInfo) {
-		delete(w.fresh, original.GetSerial()) // so that the loss of a renamed object counts only once
+		delete(w.freshRenames, original.GetSerial()) // so that the loss of a renamed object counts only once
 		w.series.add(r, original.GetAddedIndex(), index)
 		if original.GetAddedIndex() <= dayAgo {
 			w.slow.add(r, original)
@@ -131,7 +132,7 @@ func (w *watched) read(tx *table.Txn, b bucket, dayAgo uint64, now time.Time) {
 		isRename := w.renames.recognize(tx, b.id, deleted)
 		if isRename {
 			// Watch the copy for a short time: if it is overwritten within a second, that leaves no removal.
-			w.fresh.add(rename{r, index, deleted}, now)
+			w.freshRenames.add(rename{r, index, deleted}, now)
 		}
 		return !isRename
 	}
@@ -148,7 +149,7 @@ func (w *watched) read(tx *table.Txn, b bucket, dayAgo uint64, now time.Time) {
 	}
 	// All removals are read. If a watched copy is gone anyway, the rename was a loss after all.
 	if !w.More {
-		for _, lost := range w.fresh.withoutCopy(tx, b.id, now) {
+		for _, lost := range w.freshRenames.withoutCopy(tx, b.id, now) {
 			count(lost.removal, lost.index, lost.deleted)
 		}
 	}

@@ -28,9 +28,9 @@ func newMetrics(r prometheus.Registerer, node Log) *metrics {
 	return m
 }
 
-// count sets the gauges to the totals of all histories, and returns their bytes. ownBytes takes the shared bytes out of
-// the size of a history.
-func (m *metrics) count(buckets []bucket, ownBytes func(bucket, total uint64) uint64) (bytes float64) {
+// setTotals sets the gauges to the totals of all histories, and returns their bytes. ownBytes takes the shared bytes
+// out of the size of a history.
+func (m *metrics) setTotals(buckets []bucket, ownBytes func(bucket, total uint64) uint64) (bytes float64) {
 	var objects, snapshots, forks float64
 	for _, b := range buckets {
 		objects += float64(b.Objects)

@@ -18,8 +18,8 @@ const (
 // routines are the large changes that the users of a bucket have made before.
 type routines []*ompb.Routine
 
-// excuse reports whether a change set needs no alarm, because its user has made an earlier change of more than half its
-// size, which nobody has undone.
+// excuse reports whether a change set is routine for its user, and so needs no alarm. For that, the user must have made
+// an earlier change of more than half the size. A change that was undone does not count.
 func (rs routines) excuse(a *ompb.ChangeSet) bool {
 	return slices.ContainsFunc(rs, func(r *ompb.Routine) bool {
 		if r.User != a.User || r.UndoneNs != 0 {
@@ -40,7 +40,7 @@ func (rs routines) excuse(a *ompb.ChangeSet) bool {
 func (rs routines) with(a *ompb.ChangeSet, delay time.Duration) routines {
 	next := &ompb.Routine{User: a.User, Objects: a.Objects(), FirstIndex: a.FirstIndex, LastIndex: a.LastIndex,
 		FromNs: a.FirstNs + int64(delay)}
-	known := slices.ContainsFunc(rs, func(r *ompb.Routine) bool {
+	isRuledOut := slices.ContainsFunc(rs, func(r *ompb.Routine) bool {
 		if r.User != a.User {
 			return false
 		}
@@ -54,7 +54,7 @@ func (rs routines) with(a *ompb.ChangeSet, delay time.Duration) routines {
 		return isRecent && aboutAsLarge
 	})
 	// A routine excuses changes of up to twice its size, so one below half of a mass change would be useless.
-	if known || next.Objects < leastMassChange/2 {
+	if isRuledOut || next.Objects < leastMassChange/2 {
 		return rs
 	}
 	return append(rs, next)

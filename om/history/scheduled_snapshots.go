@@ -32,22 +32,23 @@ func (s *Service) schedule(ctx context.Context, b bucket) error {
 	return errors.Join(hourlyErr, dailyErr, s.deleteSnapshots(ctx, b, expired))
 }
 
-// rotate takes the snapshot of a kind for the period if it is missing, and deletes all but the newest keep.
+// rotate takes one scheduled snapshot unless it exists, such as "daily-20260131" for the kind "daily" and the period
+// "20260131". Then it deletes the oldest snapshots of that kind, until only keep are left.
 func (s *Service) rotate(ctx context.Context, b bucket, all []*ompb.SnapshotInfo, kind, period string, keep int) error {
 	if keep == 0 {
 		return nil
 	}
 	name := kind + "-" + period
-	own := slices.DeleteFunc(slices.Clone(all), func(s *ompb.SnapshotInfo) bool { return s.Schedule != kind })
+	ofKind := slices.DeleteFunc(slices.Clone(all), func(s *ompb.SnapshotInfo) bool { return s.Schedule != kind })
 	if !slices.ContainsFunc(all, func(s *ompb.SnapshotInfo) bool { return s.Name == name }) {
 		op := &ompb.CreateSnapshot{Ref: b.ref(), Name: name, Schedule: kind}
 		resp, err := s.node.Change(ctx, ompb.New(op))
 		if err != nil {
 			return err
 		}
-		own = append(own, resp.GetSnapshot())
+		ofKind = append(ofKind, resp.GetSnapshot())
 	}
-	return s.deleteSnapshots(ctx, b, own[:max(len(own)-keep, 0)])
+	return s.deleteSnapshots(ctx, b, ofKind[:max(len(ofKind)-keep, 0)])
 }
 
 func (s *Service) deleteSnapshots(ctx context.Context, b bucket, snapshots []*ompb.SnapshotInfo) error {

@@ -22,13 +22,13 @@ type measured struct{ total, shared, evictable uint64 }
 
 // sharing is a measurement of the shared bytes of all histories.
 type sharing struct {
-	index    uint64              // the raft index at which it began
-	old      uint64              // versions written up to this raft index may be older than a day; 0: unknown
-	pending  []uint64            // the buckets that are left; empty: the measurement has ended
-	from     []byte              // where the first of them continues
-	shared   map[uint64]measured // by bucket
-	examined int                 // rows
-	again    time.Time           // the earliest beginning of the next measurement
+	index     uint64              // the raft index at which it began
+	oldUpTo   uint64              // versions written up to this raft index may be older than a day; 0: unknown
+	pending   []uint64            // the buckets that are left; empty: the measurement has ended
+	from      []byte              // where the first of them continues
+	shared    map[uint64]measured // by bucket
+	examined  int                 // rows
+	notBefore time.Time           // the earliest beginning of the next measurement
 }
 
 // MeasureSharing measures how many bytes the histories share with other objects, and how many an eviction would free.
@@ -36,12 +36,12 @@ type sharing struct {
 func (s *Service) MeasureSharing(context.Context) (more bool, err error) {
 	m := &s.sharing
 	err = s.node.View(func(tx *table.Txn) error {
-		old := state.IndexAt(tx, s.clock.Now().Latest.Add(-state.Guarded).UnixNano())
+		dayAgo := state.IndexAt(tx, s.clock.Now().Latest.Add(-state.Guarded).UnixNano())
 		// The result changes with each write, and also when versions become a day old, which protects them.
-		hasChanged := tx.Index() != m.index || old != m.old
-		isDue := hasChanged && !time.Now().Before(m.again)
+		hasChanged := tx.Index() != m.index || dayAgo != m.oldUpTo
+		isDue := hasChanged && !time.Now().Before(m.notBefore)
 		if len(m.pending) == 0 && isDue {
-			m.begin(tx, old)
+			m.begin(tx, dayAgo)
 		}
 		if len(m.pending) > 0 {
 			m.addPage(tx)
@@ -56,14 +56,15 @@ func (s *Service) MeasureSharing(context.Context) (more bool, err error) {
 		result := m.shared
 		s.shared.Store(&result)
 		// The pause before the next measurement grows with the number of rows that this one has read.
-		*m = sharing{index: m.index, old: m.old, again: time.Now().Add(time.Duration(m.examined) * restPerRow)}
+		pause := time.Duration(m.examined) * restPerRow
+		*m = sharing{index: m.index, oldUpTo: m.oldUpTo, notBefore: time.Now().Add(pause)}
 	}
 	return len(m.pending) > 0, nil
 }
 
 // begin starts a measurement, and queues every bucket whose history has bytes. old is the raft index of a day ago.
 func (m *sharing) begin(tx *table.Txn, old uint64) {
-	*m = sharing{index: tx.Index(), old: old, shared: map[uint64]measured{}}
+	*m = sharing{index: tx.Index(), oldUpTo: old, shared: map[uint64]measured{}}
 	for row, h := range table.Histories.Scan(tx, nil, nil) {
 		m.examined++
 		if h.Bytes > 0 {
@@ -76,7 +77,7 @@ func (m *sharing) begin(tx *table.Txn, old uint64) {
 // addPage measures the next page of the first pending bucket, and adds the result to that bucket's sums.
 func (m *sharing) addPage(tx *table.Txn) {
 	bucket := m.pending[0]
-	page := state.MeasureSharing(tx, bucket, m.old, m.from)
+	page := state.MeasureSharing(tx, bucket, m.oldUpTo, m.from)
 	sum := m.shared[bucket]
 	m.shared[bucket] = measured{sum.total, sum.shared + page.Shared, sum.evictable + page.Evictable}
 	m.examined += page.Examined

@@ -54,7 +54,8 @@ func (s *Service) shrink(ctx context.Context, a agenda) (more bool, err error) {
 	}
 	// fit is how many past versions the free space of om's disk allows.
 	if fit := space.Metadata / rowBytes; objects > fit {
-		return s.evictForSpace(ctx, a, &demand{where: "the metadata disk", rows: true, left: objects - fit}, fit)
+		d := &demand{where: "the metadata disk", countsVersions: true, left: objects - fit}
+		return s.evictForSpace(ctx, a, d, fit)
 	}
 	// Space is not short, so no bucket has to be named as holding on to its history.
 	s.held.Store(nil)
@@ -91,8 +92,9 @@ func worthEvicting(buckets []bucket, d *demand, capacity uint64) []bucket {
 func (s *Service) evictForSpace(ctx context.Context, a agenda, d *demand, capacity uint64) (more bool, err error) {
 	buckets := worthEvicting(a.buckets, d, capacity)
 	order := buckets
-	// With d.rows, om's disk is short, and the number of versions matters. Otherwise the datanodes need bytes.
-	if !d.rows {
+	// With d.countsVersions, om's disk is short, and the number of versions matters. Otherwise the datanodes need
+	// bytes.
+	if !d.countsVersions {
 		if order, err = s.byUnprotected(buckets); err != nil {
 			return false, err
 		}
@@ -107,7 +109,7 @@ func (s *Service) evictForSpace(ctx context.Context, a agenda, d *demand, capaci
 		if !s.clock.Good() {
 			break
 		}
-		if more, err = s.thin(ctx, a, b, pass{undone: true}, d); more || err != nil {
+		if more, err = s.thin(ctx, a, b, pass{alsoUndone: true}, d); more || err != nil {
 			return more, err
 		}
 	}
@@ -120,7 +122,7 @@ func (s *Service) evictForSpace(ctx context.Context, a agenda, d *demand, capaci
 
 // noteUnmetDemand records that space is still short, although nothing more may be evicted from the buckets.
 func (s *Service) noteUnmetDemand(space Space, d *demand, buckets []bucket) {
-	if d.rows { // om's disk is short, so the space of the datanodes does not matter
+	if d.countsVersions { // om's disk is short, so the space of the datanodes does not matter
 		s.noteHeld(buckets)
 		return
 	}
@@ -144,7 +146,7 @@ func (s *Service) dropYoung(ctx context.Context, a agenda, buckets []bucket, d *
 	// The space that is being freed counts as free already.
 	lacking := wanted - min(wanted, a.space.expected()+d.freed)
 	switch {
-	case d.rows:
+	case d.countsVersions:
 		// Space is short on om's disk, not on the datanodes, so the demand is not reduced.
 	case lacking == 0 && a.space.Free == 0:
 		// Enough space is on its way, but writers have to wait for it. Only caches lose originals to shorten that wait.
@@ -163,7 +165,8 @@ func (s *Service) dropYoung(ctx context.Context, a agenda, buckets []bucket, d *
 	}
 	for _, b := range buckets {
 		for _, life := range []time.Duration{time.Minute, time.Hour, 0} { // 0: any lifetime
-			if stop, err = s.thin(ctx, a, b, pass{maxLife: life, undone: true, young: true}, d); stop || err != nil {
+			p := pass{maxLife: life, alsoUndone: true, alsoYoungOriginals: true}
+			if stop, err = s.thin(ctx, a, b, p, d); stop || err != nil {
 				return stop, err
 			}
 		}

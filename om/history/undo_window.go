@@ -46,7 +46,7 @@ func (e windowEnds) pointsInTime(longest time.Duration) int64 {
 
 // expireDue drops a page of the past versions that have left the window, and reports whether there are more.
 func (s *Service) expireDue(ctx context.Context, b bucket) (bool, error) {
-	dropped, err := s.expire(ctx, "age", &ompb.ExpireHistory{BucketId: b.id, ToIndex: b.dueUpTo})
+	dropped, err := s.expire(ctx, "age", &ompb.ExpireHistory{BucketId: b.id, ToIndex: b.expiredUpTo})
 	return len(dropped.GetNext()) > 0, err
 }
 

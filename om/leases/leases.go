@@ -45,11 +45,11 @@ type Board struct {
 }
 
 type job struct {
-	holder   string
-	until    time.Time
-	report   *ompb.JobReport // nil: none yet
-	since    time.Time       // everything before it is done; if complete is false, when the job was first seen
-	complete bool
+	holder      string
+	leaseEnd    time.Time
+	report      *ompb.JobReport // nil: none yet
+	doneUpTo    time.Time       // everything before it is done; without wasComplete, when the job was first seen
+	wasComplete bool
 }
 
 // New returns the board of a term that begins now. For guestFile, see Board.
@@ -76,7 +76,7 @@ func (b *Board) Lease(now time.Time, r *ompb.LeaseJob) (*ompb.JobLease, error) {
 		return nil, ozerr.New(ozerr.InvalidArgument, "a job needs a name, a holder and a short report, "+
 			"and there can be at most %d jobs", maxJobs)
 	}
-	j = cmp.Or(j, &job{since: now})
+	j = cmp.Or(j, &job{doneUpTo: now})
 	if j.holder != r.Holder && b.mayHaveHolder(now, j, r) {
 		return &ompb.JobLease{}, nil // without a period, this is a refusal
 	}
@@ -88,17 +88,17 @@ func (b *Board) Lease(now time.Time, r *ompb.LeaseJob) (*ompb.JobLease, error) {
 	j.note(now, r.Report)
 	if r.Release {
 		j.holder = ""
-		j.until = now
+		j.leaseEnd = now
 		return &ompb.JobLease{}, nil
 	}
 	j.holder = r.Holder
-	j.until = now.Add(Period)
+	j.leaseEnd = now.Add(Period)
 	return &ompb.JobLease{PeriodNs: int64(Period)}, nil
 }
 
 // mayHaveHolder reports whether somebody other than the sender of r may have the lease on a job.
 func (b *Board) mayHaveHolder(now time.Time, j *job, r *ompb.LeaseJob) bool {
-	if now.Before(j.until) {
+	if now.Before(j.leaseEnd) {
 		return true
 	}
 	// The leases of the previous leader are unknown, and last for one period. Their holders may renew them.
@@ -112,8 +112,8 @@ func (b *Board) mayHaveHolder(now time.Time, j *job, r *ompb.LeaseJob) bool {
 	return !r.OwnProcess || now.Before(b.guestUntil)
 }
 
-// noteGuests creates or removes the guest file before r is granted. The file tells the next start that a process
-// other than om's own may still have a lease.
+// noteGuests creates or removes the guest file before r is granted. A guest is any process other than om's own. After a
+// restart, the file tells om that a guest may still have a lease.
 func (b *Board) noteGuests(now time.Time, r *ompb.LeaseJob) error {
 	if b.guestFile == "" {
 		return nil
@@ -142,8 +142,8 @@ func (j *job) note(now time.Time, r *ompb.JobReport) {
 	}
 	j.report = r
 	if r.AgeNs != nil {
-		j.since = now.Add(-time.Duration(r.GetAgeNs()))
-		j.complete = true
+		j.doneUpTo = now.Add(-time.Duration(r.GetAgeNs()))
+		j.wasComplete = true
 	}
 }
 
@@ -151,7 +151,7 @@ func (j *job) note(now time.Time, r *ompb.JobReport) {
 func (b *Board) Expect(name string, r *ompb.JobReport) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	j := cmp.Or(b.jobs[name], &job{since: b.began})
+	j := cmp.Or(b.jobs[name], &job{doneUpTo: b.began})
 	b.jobs[name] = j
 	j.report = cmp.Or(j.report, r)
 }
@@ -160,7 +160,7 @@ func (b *Board) Expect(name string, r *ompb.JobReport) {
 func (b *Board) Forget(now time.Time, name string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if j := b.jobs[name]; j != nil && !now.Before(j.until) {
+	if j := b.jobs[name]; j != nil && !now.Before(j.leaseEnd) {
 		delete(b.jobs, name)
 	}
 }
@@ -174,14 +174,14 @@ func (b *Board) Status(now time.Time) (all []*ompb.JobStatus) {
 		if j.report == nil {
 			continue
 		}
-		// The job has done everything before j.since. If it has never been complete, j.since is when it was first seen:
-		// that can make the job late, but is not reported as its age.
-		age := int64(now.Sub(j.since))
+		// The job has done everything before j.doneUpTo. If it has never been complete, j.doneUpTo is when it was first
+		// seen: that can make the job late, but is not reported as its age.
+		age := int64(now.Sub(j.doneUpTo))
 		r := proto.CloneOf(j.report)
-		if j.complete {
+		if j.wasComplete {
 			r.AgeNs = &age
 		}
-		running := now.Before(j.until)
+		running := now.Before(j.leaseEnd)
 		late := age > r.LateAfterNs
 		all = append(all, &ompb.JobStatus{Job: name, Report: r, Running: running, Late: late})
 	}

@@ -30,9 +30,9 @@ type expirer struct {
 	config *expiration.Config
 	walk   versionRun
 
-	due     []*ompb.KeyToDelete
-	removed int
-	aborted int
+	deletions []*ompb.KeyToDelete
+	removed   int
+	aborted   int
 }
 
 // errChanged ends a run because the bucket was deleted or has new rules.
@@ -40,9 +40,9 @@ var errChanged = errors.New("the bucket or its rules have changed")
 
 // run applies the rules of one bucket: it deletes the due versions, and then aborts the due uploads.
 func (x *expirer) run(ctx context.Context) error {
-	err := x.versions(ctx)
+	err := x.expireVersions(ctx)
 	if err == nil || errors.Is(err, ozerr.DiskFull) { // aborts need no space
-		err = cmp.Or(x.uploads(ctx), err)
+		err = cmp.Or(x.abortUploads(ctx), err)
 	}
 	if x.removed+x.aborted > 0 {
 		x.log.Info().Str("bucket", x.ref.Bucket).Int("versions", x.removed).Int("uploads", x.aborted).
@@ -59,7 +59,7 @@ func (x *expirer) run(ctx context.Context) error {
 func (x *expirer) load(tx *table.Txn) error {
 	b := state.Read(tx, ompb.New(&ompb.GetBucket{Ref: x.ref})).GetBucket()
 	// This is the raft index at which the rules were last changed, or 0 if there are none.
-	index := b.GetDocuments()[kind]
+	index := b.GetDocuments()[lifecycleDocument]
 	isGone := b.GetId() != x.id || index == 0 // the bucket, or its rules
 	hasNewRules := x.config != nil && index != x.index
 	if isGone || hasNewRules {
@@ -69,16 +69,16 @@ func (x *expirer) load(tx *table.Txn) error {
 	if x.config != nil {
 		return nil
 	}
-	d := table.Documents.Get(tx, table.DocumentKey(b.Id, kind))
+	d := table.Documents.Get(tx, table.DocumentKey(b.Id, lifecycleDocument))
 	config, err := expiration.Decode(d.GetContent())
 	x.index = index
 	x.config = config
 	return errors.Join(tx.Err(), err)
 }
 
-// pages calls find for each page of a listing, and then change, which carries out what find has
+// forEachPage calls find for each page of a listing, and then change, which carries out what find has
 // found. find reports whether there are more pages.
-func (x *expirer) pages(ctx context.Context, find func(*table.Txn, time.Time) (more bool),
+func (x *expirer) forEachPage(ctx context.Context, find func(*table.Txn, time.Time) (more bool),
 	change func(context.Context) error) error {
 	for more := true; more; {
 		begun := time.Now()
@@ -93,7 +93,7 @@ func (x *expirer) pages(ctx context.Context, find func(*table.Txn, time.Time) (m
 			err = change(ctx)
 		}
 		if err == nil {
-			err = x.rest(ctx, time.Since(begun))
+			err = x.pause(ctx, time.Since(begun))
 		}
 		if err != nil {
 			return err
@@ -102,10 +102,11 @@ func (x *expirer) pages(ctx context.Context, find func(*table.Txn, time.Time) (m
 	return nil
 }
 
-// versions applies the rules to all versions that they can match.
-func (x *expirer) versions(ctx context.Context) error {
+// expireVersions applies the rules to all versions that they can match.
+func (x *expirer) expireVersions(ctx context.Context) error {
 	list := &ompb.ListVersions{Ref: x.ref, Limit: pageSize}
-	return x.pages(ctx, func(tx *table.Txn, now time.Time) bool { return x.findVersions(tx, list, now) }, x.remove)
+	find := func(tx *table.Txn, now time.Time) bool { return x.findVersions(tx, list, now) }
+	return x.forEachPage(ctx, find, x.deleteCollected)
 }
 
 // findVersions evaluates a page of versions, and changes list to the request for the next one.
@@ -122,7 +123,7 @@ func (x *expirer) findVersions(tx *table.Txn, list *ompb.ListVersions, now time.
 	}
 	for _, v := range versions {
 		if ready := x.walk.next(v); ready != nil {
-			x.judge(tx, ready, now)
+			x.collectIfDue(tx, ready, now)
 		}
 	}
 	list.AfterKey = page.GetNextKey()
@@ -130,9 +131,9 @@ func (x *expirer) findVersions(tx *table.Txn, list *ompb.ListVersions, now time.
 	return page.GetTruncated()
 }
 
-// judge adds a version to the due deletions if a rule applies to it. Listings do not contain tags, so
-// judge reads them, but only if a rule with tags would apply now.
-func (x *expirer) judge(tx *table.Txn, f *found, now time.Time) {
+// collectIfDue adds a version to the due deletions if a rule applies to it. Listings do not contain tags, so
+// collectIfDue reads them, but only if a rule with tags would apply now.
+func (x *expirer) collectIfDue(tx *table.Txn, f *found, now time.Time) {
 	v := expiration.Version{
 		Key:             f.info.Key,
 		Size:            f.info.Size,
@@ -140,8 +141,8 @@ func (x *expirer) judge(tx *table.Txn, f *found, now time.Time) {
 		Modified:        time.Unix(0, f.info.ModifiedNs),
 		DeleteMarker:    f.info.DeleteMarker,
 		Latest:          f.info.Latest,
-		Only:            f.only,
-		NoncurrentSince: f.since,
+		Only:            f.isOnlyVersion,
+		NoncurrentSince: f.noncurrentSince,
 		Newer:           f.newer,
 	}
 	verdict := expiration.Judge(x.config, &v, x.days)
@@ -171,17 +172,17 @@ func (x *expirer) judge(tx *table.Txn, f *found, now time.Time) {
 		d.VersionId = versionName(f.info)
 		d.OnlyLoneMarker = true
 	}
-	x.due = append(x.due, d)
+	x.deletions = append(x.deletions, d)
 }
 
 func versionName(v *ompb.KeyInfo) string { return cmp.Or(v.VersionId, "null") }
 
-// remove deletes what is due, except for versions that have changed.
-func (x *expirer) remove(ctx context.Context) error {
-	for len(x.due) > 0 {
-		n := min(len(x.due), pageSize)
+// deleteCollected deletes what is due, except for versions that have changed.
+func (x *expirer) deleteCollected(ctx context.Context) error {
+	for len(x.deletions) > 0 {
+		n := min(len(x.deletions), pageSize)
 		req := &ompb.Request{User: x.bucket.Owner, Actor: ompb.LifecycleActor, Op: &ompb.Request_DeleteKeys{
-			DeleteKeys: &ompb.DeleteKeys{Ref: x.ref, Keys: x.due[:n], Lifecycle: true}}}
+			DeleteKeys: &ompb.DeleteKeys{Ref: x.ref, Keys: x.deletions[:n], Lifecycle: true}}}
 		if err := x.checkSpace(req); err != nil {
 			return err
 		}
@@ -203,9 +204,9 @@ func (x *expirer) remove(ctx context.Context) error {
 				x.removed++
 			}
 		}
-		x.due = x.due[n:]
+		x.deletions = x.deletions[n:]
 	}
-	x.due = nil
+	x.deletions = nil
 	return nil
 }
 
@@ -223,8 +224,8 @@ func outcome(r *ompb.DeleteResult, code ozerr.Code) string {
 	return "changed"
 }
 
-// uploads aborts the uploads to which a rule applies.
-func (x *expirer) uploads(ctx context.Context) error {
+// abortUploads aborts the uploads to which a rule applies.
+func (x *expirer) abortUploads(ctx context.Context) error {
 	list := &ompb.ListUploads{Ref: x.ref, Limit: pageSize}
 	var due []*ompb.AbortUpload
 	find := func(tx *table.Txn, now time.Time) (more bool) {
@@ -240,7 +241,7 @@ func (x *expirer) uploads(ctx context.Context) error {
 		list.AfterUploadId = page.GetNextUploadId()
 		return page.GetTruncated()
 	}
-	return x.pages(ctx, find, func(ctx context.Context) error {
+	return x.forEachPage(ctx, find, func(ctx context.Context) error {
 		for _, u := range due {
 			_, err := x.node.Change(ctx,
 				&ompb.Request{User: x.bucket.Owner, Op: &ompb.Request_AbortUpload{AbortUpload: u}})
@@ -254,9 +255,9 @@ func (x *expirer) uploads(ctx context.Context) error {
 	})
 }
 
-// rest pauses for as long as the last page took, so that a round uses at most half of om's
+// pause pauses for as long as the last page took, so that a round uses at most half of om's
 // time. It returns NotLeader if this om no longer leads.
-func (x *expirer) rest(ctx context.Context, took time.Duration) error {
+func (x *expirer) pause(ctx context.Context, took time.Duration) error {
 	if _, leads := x.node.Leading(); !leads {
 		return ozerr.New(ozerr.NotLeader, "leadership changed")
 	}

@@ -60,7 +60,7 @@ func TestChangedVersionsStay(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, change := range []*ompb.SetBucket{
-		{Ref: ref, Change: &ompb.SetBucket_Document{Document: &ompb.BucketDocument{Kind: kind, Content: content}}},
+		{Ref: ref, Change: &ompb.SetBucket_Document{Document: &ompb.BucketDocument{Kind: lifecycleDocument, Content: content}}},
 		{Ref: ref, Change: &ompb.SetBucket_Versioning{Versioning: "Enabled"}},
 	} {
 		submit(&ompb.Request{User: "u", Op: &ompb.Request_SetBucket{SetBucket: change}})
@@ -83,18 +83,18 @@ func TestChangedVersionsStay(t *testing.T) {
 		x.findVersions(tx, &ompb.ListVersions{Ref: ref}, time.Now())
 		return tx.Err()
 	})
-	if err != nil || len(x.due) != 3 {
-		t.Fatalf("%v is due, %v", x.due, err)
+	if err != nil || len(x.deletions) != 3 {
+		t.Fatalf("%v is due, %v", x.deletions, err)
 	}
 	noSpace = ozerr.DiskFull
-	if err := x.remove(t.Context()); !errors.Is(err, noSpace) || len(x.due) != 3 {
-		t.Fatalf("with a full disk, %v is still due, %v", x.due, err)
+	if err := x.deleteCollected(t.Context()); !errors.Is(err, noSpace) || len(x.deletions) != 3 {
+		t.Fatalf("with a full disk, %v is still due, %v", x.deletions, err)
 	}
 	noSpace = nil
 	put("current")
 	remove("noncurrent", newest)
 	put("marker")
-	if err := x.remove(t.Context()); err != nil || x.removed != 0 {
+	if err := x.deleteCollected(t.Context()); err != nil || x.removed != 0 {
 		t.Errorf("%d removed, %v", x.removed, err)
 	}
 	list := read(&ompb.Request{Op: &ompb.Request_ListVersions{ListVersions: &ompb.ListVersions{Ref: ref}}}).GetVersions().GetVersions()
@@ -104,7 +104,7 @@ func TestChangedVersionsStay(t *testing.T) {
 
 	// New rules end a run, and so does a new bucket with the same name.
 	submit(&ompb.Request{User: "u", Op: &ompb.Request_SetBucket{SetBucket: &ompb.SetBucket{Ref: ref,
-		Change: &ompb.SetBucket_Document{Document: &ompb.BucketDocument{Kind: kind, Content: content}}}}})
+		Change: &ompb.SetBucket_Document{Document: &ompb.BucketDocument{Kind: lifecycleDocument, Content: content}}}}})
 	other := service.expirer(node, b)
 	other.id++
 	for _, x := range []*expirer{x, other} {
@@ -127,7 +127,7 @@ func TestUploadsAreAbortedWithoutRoom(t *testing.T) {
 	}
 	for _, req := range []*ompb.Request{
 		ompb.New(&ompb.CreateBucket{Volume: ref.Volume, Bucket: ref.Bucket, S3: true, Replication: "ONE"}),
-		ompb.New(&ompb.SetBucket{Ref: ref, Change: &ompb.SetBucket_Document{Document: &ompb.BucketDocument{Kind: kind, Content: rules}}}),
+		ompb.New(&ompb.SetBucket{Ref: ref, Change: &ompb.SetBucket_Document{Document: &ompb.BucketDocument{Kind: lifecycleDocument, Content: rules}}}),
 		ompb.New(&ompb.CommitKey{Ref: ref, Key: "object"}), ompb.New(&ompb.CreateUpload{Ref: ref, Key: "upload"}),
 	} {
 		if _, err := node.Change(t.Context(), req); err != nil {

@@ -43,7 +43,7 @@ func TestNothingExpiresEarly(t *testing.T) {
 	for _, req := range []*ompb.Request{
 		ompb.New(&ompb.CreateBucket{Volume: ref.Volume, Bucket: ref.Bucket, S3: true, Replication: "ONE"}),
 		ompb.New(&ompb.SetBucket{Ref: ref,
-			Change: &ompb.SetBucket_Document{Document: &ompb.BucketDocument{Kind: kind, Content: rules}}}),
+			Change: &ompb.SetBucket_Document{Document: &ompb.BucketDocument{Kind: lifecycleDocument, Content: rules}}}),
 		ompb.New(&ompb.CommitKey{Ref: ref, Key: "plain"}),
 		ompb.New(&ompb.CommitKey{Ref: ref, Key: "tagged", Meta: &ompb.KeyMeta{Tags: tags}}),
 		ompb.New(&ompb.CreateUpload{Ref: ref, Key: "ruled"}), ompb.New(&ompb.CreateUpload{Ref: ref, Key: "upload"}),

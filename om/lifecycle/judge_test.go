@@ -23,7 +23,7 @@ func judged(t *testing.T, rule *expiration.Rule, requests ...*ompb.Request) *exp
 	}
 	created, err := node.Change(t.Context(),
 		ompb.New(&ompb.CreateBucket{Volume: ref.Volume, Bucket: ref.Bucket, S3: true, Replication: "ONE"}))
-	rules := &ompb.SetBucket_Document{Document: &ompb.BucketDocument{Kind: kind, Content: content}}
+	rules := &ompb.SetBucket_Document{Document: &ompb.BucketDocument{Kind: lifecycleDocument, Content: content}}
 	for _, req := range append(requests, ompb.New(&ompb.SetBucket{Ref: ref, Change: rules})) {
 		if err == nil {
 			_, err = node.Change(t.Context(), req)
@@ -56,8 +56,8 @@ func TestEachVersionIsJudgedByItsOwnTags(t *testing.T) {
 	x := judged(t, &expiration.Rule{Id: "1", Enabled: true, NoncurrentDays: 1, Tags: tags},
 		ompb.New(&ompb.SetBucket{Ref: ref, Change: &ompb.SetBucket_Versioning{Versioning: "Enabled"}}),
 		put("goes", tags), put("goes", nil), put("stays", nil), put("stays", tags))
-	if len(x.due) != 1 || x.due[0].Key != "goes" {
-		t.Error(x.due)
+	if len(x.deletions) != 1 || x.deletions[0].Key != "goes" {
+		t.Error(x.deletions)
 	}
 }
 
@@ -70,10 +70,10 @@ func TestAppendAfterTheEvaluationKeepsTheObject(t *testing.T) {
 		Ref: judgedBucket(), Key: "log", Size: 1, WriteOffset: new(uint64(0)),
 		Blocks: []*commonpb.Block{{Id: &commonpb.BlockID{Container: 1, Local: 1}, Length: 1, BlockLength: 1}},
 	}))
-	if err != nil || len(x.due) != 1 {
-		t.Fatal(err, x.due)
+	if err != nil || len(x.deletions) != 1 {
+		t.Fatal(err, x.deletions)
 	}
-	if err := x.remove(t.Context()); err != nil || x.removed != 0 {
+	if err := x.deleteCollected(t.Context()); err != nil || x.removed != 0 {
 		t.Errorf("%d removed, %v", x.removed, err)
 	}
 }

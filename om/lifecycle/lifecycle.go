@@ -26,8 +26,8 @@ const (
 	maxRest = time.Second
 	// changeTimeout bounds the deletion of one page.
 	changeTimeout = 30 * time.Second
-	// kind is the kind of the bucket documents with lifecycle rules.
-	kind = "lifecycle"
+	// lifecycleDocument is the kind of the bucket documents with lifecycle rules.
+	lifecycleDocument = "lifecycle"
 )
 
 // Config of the expiry of objects and uploads. internal/conf/settings.go describes the settings.
@@ -88,7 +88,7 @@ func (s *Service) Round(ctx context.Context, node *raftnode.Node) error {
 	err := node.View(func(tx *table.Txn) error {
 		for _, b := range table.Buckets.Scan(tx, nil, nil) {
 			// Only buckets with a lifecycle document have rules.
-			if b.Documents[kind] != 0 {
+			if b.Documents[lifecycleDocument] != 0 {
 				buckets = append(buckets, b)
 			}
 		}

@@ -23,9 +23,9 @@ func TestVersionRun(t *testing.T) {
 					Key: fmt.Sprint(k), ModifiedNs: int64(1000*k + 100 - i), Latest: i == 0,
 					DeleteMarker: rapid.Bool().Draw(rt, "marker"),
 				}
-				f := found{info: v, only: n == 1}
+				f := found{info: v, isOnlyVersion: n == 1}
 				if i > 0 {
-					f.since, f.newer = time.Unix(0, v.ModifiedNs+1), newer
+					f.noncurrentSince, f.newer = time.Unix(0, v.ModifiedNs+1), newer
 					if !v.DeleteMarker {
 						newer++
 					}
@@ -52,14 +52,14 @@ func TestVersionRun(t *testing.T) {
 			if g.info != w.info {
 				rt.Fatalf("version %d is %v, want %v", i, g.info, w.info)
 			}
-			if g.only != w.only {
-				rt.Fatalf("version %d is the only one: %v, want %v", i, g.only, w.only)
+			if g.isOnlyVersion != w.isOnlyVersion {
+				rt.Fatalf("version %d is the only one: %v, want %v", i, g.isOnlyVersion, w.isOnlyVersion)
 			}
 			if g.newer != w.newer {
 				rt.Fatalf("version %d has %d newer ones, want %d", i, g.newer, w.newer)
 			}
-			if !g.since.Equal(w.since) {
-				rt.Fatalf("version %d is noncurrent since %v, want %v", i, g.since, w.since)
+			if !g.noncurrentSince.Equal(w.noncurrentSince) {
+				rt.Fatalf("version %d is noncurrent since %v, want %v", i, g.noncurrentSince, w.noncurrentSince)
 			}
 		}
 	})
@@ -82,7 +82,7 @@ func TestRenamedVersionDoesNotBackdateItsPredecessor(t *testing.T) {
 	var w versionRun
 	w.next(&ompb.KeyInfo{Key: "k", Latest: true, ModifiedNs: 1, OrderNs: 1000})
 	w.next(&ompb.KeyInfo{Key: "k", ModifiedNs: 2, OrderNs: 2})
-	if since := w.next(nil).since; since.UnixNano() != 1000 {
+	if since := w.next(nil).noncurrentSince; since.UnixNano() != 1000 {
 		t.Errorf("the version is noncurrent since %d, want 1000", since.UnixNano())
 	}
 }
@@ -93,7 +93,7 @@ func TestBackdatedCopyMakesNoVersionOlder(t *testing.T) {
 	w.next(&ompb.KeyInfo{Key: "k", Latest: true, ModifiedNs: 900, OrderNs: 900, WrittenNs: 900})
 	w.next(&ompb.KeyInfo{Key: "k", ModifiedNs: 101, OrderNs: 101, WrittenNs: 901})
 	w.next(&ompb.KeyInfo{Key: "k", ModifiedNs: 100, OrderNs: 100, WrittenNs: 100})
-	if f := w.next(nil); f.since.UnixNano() < 900 {
-		t.Errorf("the oldest version is noncurrent since %d", f.since.UnixNano())
+	if f := w.next(nil); f.noncurrentSince.UnixNano() < 900 {
+		t.Errorf("the oldest version is noncurrent since %d", f.noncurrentSince.UnixNano())
 	}
 }

@@ -125,8 +125,8 @@ func (r *release) plan(tx *table.Txn, b *ompb.BucketInfo) error {
 	return nil
 }
 
-// readDefaults reads the history of the bucket's default retention into r.defaults, and notes whether a default that a
-// selected change has set is still in effect.
+// readDefaults reads the history of the bucket's default retention into r.defaults. It also sets DefaultRemains if the
+// present default comes from a selected change. A change is selected if the release reverts it.
 func (r *release) readDefaults(tx *table.Txn, b *ompb.BucketInfo) {
 	// first is the first change of the present unbroken run of selected changes, or nil outside such a run.
 	// first.Before is the default to which a release returns.
@@ -148,7 +148,7 @@ func (r *release) readDefaults(tx *table.Txn, b *ompb.BucketInfo) {
 // addVersion adds v to the page if the release changes its locks.
 func (r *release) addVersion(v *ompb.KeyInfo, pastRow []byte) {
 	// left has the lock changes that remain after the release.
-	left := r.leftOf(v)
+	left := r.remainingChanges(v)
 	if slices.EqualFunc(left, v.LockChanges, (*ompb.LockChange).Equal) {
 		return
 	}
@@ -190,9 +190,9 @@ func locksAfter(changes []*ompb.LockChange) *ompb.KeyInfo {
 	return v
 }
 
-// leftOf returns the lock changes of v that remain after the release: the list as it would be if the selected changes
-// had never been made.
-func (r *release) leftOf(v *ompb.KeyInfo) (left []*ompb.LockChange) {
+// remainingChanges returns the lock changes of v that remain after the release: the list as it would be if the selected
+// changes had never been made.
+func (r *release) remainingChanges(v *ompb.KeyInfo) (left []*ompb.LockChange) {
 	for i, change := range v.LockChanges {
 		// A version that an undo restores gets the default retention only if it has no other. If releasing an earlier
 		// change has brought its own retention back, that default is needless. left is shorter than i once a change has
@@ -253,8 +253,8 @@ func (r *release) countByAuthor(v *ompb.KeyInfo, pastRow []byte) {
 	for _, by := range r.authorsOf(v) {
 		user := userOf(by)
 		key := by.AccessKey
-		if both := [2]string{user, key}; r.isRecent(by) && !counted[both] {
-			counted[both] = true
+		if author := [2]string{user, key}; r.isRecent(by) && !counted[author] {
+			counted[author] = true
 			count := countOf(v, pastRow)
 			count.User = user
 			count.AccessKey = key

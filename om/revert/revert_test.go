@@ -24,11 +24,11 @@ func TestOnlyTheLastDayIsReleased(t *testing.T) {
 		v.AddLockChange(&ompb.LockChange{By: by, Retention: retention}, now.Add(-state.Guarded).UnixNano())
 	}
 	r := &release{request: &ompb.ReleaseLocks{User: "app"}, now: now.Add(-30 * time.Hour)}
-	if left := r.leftOf(v); len(left) != 26 {
+	if left := r.remainingChanges(v); len(left) != 26 {
 		t.Errorf("%d changes from the future are left", len(left))
 	}
 	r.now = now
-	v.SetLocks(r.leftOf(v))
+	v.SetLocks(r.remainingChanges(v))
 	if v.Retention.GetUntilNs() != 74 {
 		t.Errorf("the release leaves %v", v)
 	}

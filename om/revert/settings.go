@@ -220,8 +220,9 @@ func (p *settingsPlan) beginsBefore(tx *table.Txn, ns int64) bool {
 	return requested != 0 && requested < ns
 }
 
-// stepFor returns the step that gives a setting its value from before the first change that --by and --until select. If
-// the setting has not changed at all, step.to is nil. If it must not be reverted, Stays has the reason.
+// stepFor plans the undo of one setting. The flags --by and --until select changes, and the setting returns to its
+// value from before the first of them. If the setting has not changed at all, step.to is nil. If it must not be
+// reverted, Stays has the reason.
 func (p *settingsPlan) stepFor(tx *table.Txn, name string) step {
 	s := step{SettingsUndo_Step: &ompb.SettingsUndo_Step{Setting: name}, from: state.Setting(tx, p.bucket, name)}
 	// Has the loop seen a selected change, and after it one that is neither selected nor an undo?

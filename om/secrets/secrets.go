@@ -49,7 +49,7 @@ func (s *Service) Answer(ctx context.Context, req *ompb.Request) (*ompb.Response
 	change := &ompb.SetUser{Name: op.Name}
 	switch op.Action {
 	case ompb.GetSecret_VERIFY:
-		return s.verifySecret(ctx, op.Name, op.AlsoInactive)
+		return s.plainSecret(ctx, op.Name, op.AlsoInactive)
 	case ompb.GetSecret_GET:
 		// Despite its name, GET creates a secret, and fails if the user has one.
 		change.IfNoSecret = true
@@ -90,8 +90,8 @@ func checkSecret(secret string) error {
 	return nil
 }
 
-// verifySecret returns the secret of the access key name in plain text, so that a gateway can verify a signature.
-func (s *Service) verifySecret(ctx context.Context, name string, alsoInactive bool) (*ompb.Response, error) {
+// plainSecret returns the secret of the access key name in plain text, so that a gateway can verify a signature.
+func (s *Service) plainSecret(ctx context.Context, name string, alsoInactive bool) (*ompb.Response, error) {
 	if err := s.Node.ReadIndex(ctx); err != nil {
 		return nil, err
 	}

@@ -128,7 +128,7 @@ func prepareFirstAppend(k *ompb.KeyInfo) (added []*ompb.Part, err error) {
 func withoutAppends(k *ompb.KeyInfo, at uint64) *ompb.KeyInfo {
 	// Each append is one part. The position of the first later append is the number of parts to keep; -1: there is
 	// none.
-	keptParts := appendsAfter(k, at)
+	keptParts := firstPartAfter(k, at)
 	if keptParts < 0 {
 		return k
 	}
@@ -167,7 +167,7 @@ func withoutAppends(k *ompb.KeyInfo, at uint64) *ompb.KeyInfo {
 	return k
 }
 
-// appendsAfter returns the index in k.Parts of the first part that was appended after a raft index, or -1.
-func appendsAfter(k *ompb.KeyInfo, at uint64) int {
+// firstPartAfter returns the index in k.Parts of the first part that was appended after a raft index, or -1.
+func firstPartAfter(k *ompb.KeyInfo, at uint64) int {
 	return slices.IndexFunc(k.GetParts(), func(p *ompb.Part) bool { return p.Before.GetIndex() > at })
 }

@@ -16,9 +16,9 @@ type call struct {
 	index uint64 // of the raft entry; 0 for reads
 	req   *ompb.Request
 
-	notified *notification.Config // of the bucket that the request changes; nil until emit needs it
-	moved    int                  // blocks that this request, or this key of DeleteKeys, has moved; see reserveMoves
-	freed    uint64               // bytes of the blocks that this request has freed
+	notifications *notification.Config // of the bucket that the request changes; nil until emit needs it
+	moved         int                  // blocks that this request or its current item has moved; see reserveMoves
+	freed         uint64               // bytes of the blocks that this request has freed
 }
 
 // now returns the date of the request, for rows. Use earliestNow to decide whether a period has
@@ -44,7 +44,7 @@ func Apply(tx *table.Txn, index uint64, req *ompb.Request) *ompb.Response {
 			"install the version of the other metadata servers", index, req.Op))
 	}
 	c := &call{tx: tx, index: index, req: req}
-	if first, ok := c.firstResponse(); ok {
+	if first, ok := c.responseWithoutExecuting(); ok {
 		return first
 	}
 	if req.Operation().GetKind() == ompb.Operation_CHANGE && tx.Enter(index) { // the first change of the entry

@@ -69,7 +69,7 @@ func (e Excluded) OtherBlocksSince(tx *table.Txn, index uint64) iter.Seq2[uint64
 		return BlocksSince(tx, index)
 	}
 	return func(yield func(uint64, *ompb.ContainerBlock) bool) {
-		owns := e.owner(tx)
+		owns := e.referenceFilter(tx)
 		references := table.References.Iter(tx, nil)
 		defer references.Close()
 		for container, b := range BlocksSince(tx, index) {
@@ -80,8 +80,8 @@ func (e Excluded) OtherBlocksSince(tx *table.Txn, index uint64) iter.Seq2[uint64
 	}
 }
 
-// owner returns a function that reports whether a reference belongs to an excluded bucket.
-func (e Excluded) owner(tx *table.Txn) func(reference) bool {
+// referenceFilter returns a function that reports whether a reference belongs to an excluded bucket.
+func (e Excluded) referenceFilter(tx *table.Txn) func(reference) bool {
 	uploads := map[string]bool{}
 	for bucket := range e {
 		for row := range table.Uploads.Scan(tx, table.U64(bucket), nil) {

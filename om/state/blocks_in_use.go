@@ -109,9 +109,9 @@ func (u BlockUse) before(other BlockUse) bool {
 	return u.Local < other.Local
 }
 
-// listed returns the block as datanodes and backups need it. If the block's row is missing, the length and the
-// checksum come from an object that refers to the block, so that the block can still be repaired.
-func (u BlockUse) listed(tx *table.Txn) *ompb.ContainerBlock {
+// asContainerBlock returns the block as datanodes and backups need it. If the block's row is missing, the length and
+// the checksum come from an object that refers to the block, so that the block can still be repaired.
+func (u BlockUse) asContainerBlock(tx *table.Txn) *ompb.ContainerBlock {
 	b := &ompb.ContainerBlock{
 		Local: u.Local, Length: u.row.length, Crc32C: u.row.crc, HasCrc: u.hasRow, Freed: !u.InUse(),
 	}

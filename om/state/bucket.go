@@ -303,8 +303,8 @@ func groupGrants(acl *ompb.ACL) *ompb.ACL {
 // maxLookedUp is how many buckets s3Buckets looks up one by one. It is a little more than a full page.
 const maxLookedUp = 1100
 
-// s3Buckets calls add for the S3 buckets that may match r, in name order, until add returns false. After maxLookedUp
-// buckets, it searches the raw rows for the owner's name, which is much faster than looking up each bucket.
+// s3Buckets calls add for the S3 buckets that may match r, in name order, until add returns false. It looks up the
+// first maxLookedUp buckets one by one. For the rest, a search by owner is much faster.
 func (c *call) s3Buckets(r *ompb.ListBuckets, add func(*ompb.BucketInfo) bool) {
 	n := 0
 	rest := "" // the first name that was not looked up

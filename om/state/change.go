@@ -95,7 +95,7 @@ func (c *call) checkLocks(why cause, e *edit) error {
 		return nil
 	case !e.inPlace() || e.appended != nil:
 		// The edit removes the old version, if there is one, or appends to it.
-		return locked(e.old, c.earliestNow(), e.bypass)
+		return checkRemovable(e.old, c.earliestNow(), e.bypass)
 	case why.releases, proto.Equal(e.old.Retention, e.new.Retention):
 		// An administrator's release of locks may weaken any retention.
 		return nil
@@ -156,7 +156,7 @@ func (c *call) commitEdit(b *ompb.BucketInfo, why cause, e *edit) {
 	c.countUsage(b, e.growth())
 	if why.replicates || why == byCopy { // a copy is not sent on, but is counted as left out
 		wasNewest := e.old.SameVersion(newest)
-		c.markEdit(b, why, e, wasNewest)
+		c.queueEdit(b, why, e, wasNewest)
 	}
 	if e.event == "" {
 		return

@@ -71,7 +71,7 @@ func addToBurst(list *ompb.ChangeSetList, s *ompb.Series, change *ompb.ChangeSet
 		dropWaitingBefore(secondAgo)
 	}
 	s.Waiting = append(s.Waiting, change)
-	began := noteTime(s, change)
+	began := slideWindow(s, change)
 	if began <= secondAgo { // the last burstRate changes took a second or more, which is too slow
 		return
 	}
@@ -85,10 +85,10 @@ func addToBurst(list *ompb.ChangeSetList, s *ompb.Series, change *ompb.ChangeSet
 	s.Waiting = nil
 }
 
-// noteTime adds a single deletion or overwrite to the series' sliding window for that kind of change. It returns the
+// slideWindow adds a single deletion or overwrite to the series' sliding window for that kind of change. It returns the
 // time of the oldest among the last burstRate changes, from which the caller sees how fast they came. With fewer
 // changes, it returns math.MinInt64, which stands for "too slow".
-func noteTime(s *ompb.Series, change *ompb.ChangeSet) int64 {
+func slideWindow(s *ompb.Series, change *ompb.ChangeSet) int64 {
 	times := &s.DeletionsNs
 	if change.Overwritten > 0 {
 		times = &s.OverwritesNs

@@ -19,7 +19,7 @@ func BlocksOf(tx *table.Txn, container, after uint64) iter.Seq[*ompb.ContainerBl
 		prefix := table.U64(container)
 		from := table.BlockKey(container, after+1)
 		for u := range joinUses(tx, table.Blocks.Scan(tx, prefix, from), table.References.Scan(tx, prefix, from)) {
-			if !yield(u.listed(tx)) {
+			if !yield(u.asContainerBlock(tx)) {
 				return
 			}
 		}
@@ -40,7 +40,7 @@ func BlocksSince(tx *table.Txn, index uint64) iter.Seq2[uint64, *ompb.ContainerB
 				}
 			}
 			// InUse also looks at the reference rows, so a block whose own row is lost or wrong is still listed.
-			if u.InUse() && !yield(u.Container, u.listed(tx)) {
+			if u.InUse() && !yield(u.Container, u.asContainerBlock(tx)) {
 				return
 			}
 		}

@@ -40,19 +40,19 @@ func TakesRightsAway(tx *table.Txn, req *ompb.Request) bool {
 	}
 	c := &call{tx: tx, req: req}
 	b, err := c.sharedBucket(ref, "")
-	return err == nil && c.closesIn(b)
+	return err == nil && c.reducesAccessIn(b)
 }
 
-// closesIn reports whether the request reduces access to the bucket b or to one of its versions. Removing a rule or a
-// target of replication counts too, because those send the objects elsewhere.
-func (c *call) closesIn(b *ompb.BucketInfo) bool {
+// reducesAccessIn reports whether the request reduces access to the bucket b or to one of its versions. Removing a rule
+// or a target of replication counts too, because those send the objects elsewhere.
+func (c *call) reducesAccessIn(b *ompb.BucketInfo) bool {
 	switch op := c.req.Op.(type) {
 	case *ompb.Request_SetKeyAcl:
 		v, err := c.existingObject(b, op.SetKeyAcl.Key, op.SetKeyAcl.VersionId)
-		return err == nil && c.closesVersion(v)
+		return err == nil && c.reducesVersionAccess(v)
 	case *ompb.Request_SetKeyTags:
 		v, err := c.existingObject(b, op.SetKeyTags.Key, op.SetKeyTags.VersionId)
-		return err == nil && c.closesVersion(v)
+		return err == nil && c.reducesVersionAccess(v)
 	case *ompb.Request_ChangeTargets:
 		targets := c.targets(b.Id)
 		if rules := op.ChangeTargets.GetRules(); rules != nil {
@@ -62,12 +62,12 @@ func (c *call) closesIn(b *ompb.BucketInfo) bool {
 		isNamed := func(t *ompb.ReplicationTarget) bool { return t.Id == op.ChangeTargets.Target }
 		return op.ChangeTargets.GetRemove() && slices.ContainsFunc(targets.GetTargets(), isNamed)
 	}
-	return c.closesBucket(b, c.req.GetSetBucket())
+	return c.reducesBucketAccess(b, c.req.GetSetBucket())
 }
 
-// closesVersion reports whether the request leaves v with fewer grants or fewer tags. The result of Apply depends on
-// this rule, so a change of the rule needs a new feature level.
-func (c *call) closesVersion(v *ompb.KeyInfo) bool {
+// reducesVersionAccess reports whether the request leaves v with fewer grants or fewer tags. The result of Apply
+// depends on this rule, so a change of the rule needs a new feature level.
+func (c *call) reducesVersionAccess(v *ompb.KeyInfo) bool {
 	switch op := c.req.Op.(type) {
 	case *ompb.Request_SetKeyAcl:
 		return grantsLess(v.GetOwner(), v.GetAcl(), op.SetKeyAcl.Acl)
@@ -77,8 +77,8 @@ func (c *call) closesVersion(v *ompb.KeyInfo) bool {
 	return false
 }
 
-// closesBucket reports whether a change of a setting reduces access to the bucket.
-func (c *call) closesBucket(b *ompb.BucketInfo, set *ompb.SetBucket) bool {
+// reducesBucketAccess reports whether a change of a setting reduces access to the bucket.
+func (c *call) reducesBucketAccess(b *ompb.BucketInfo, set *ompb.SetBucket) bool {
 	switch set.Change.(type) {
 	case *ompb.SetBucket_Acl, *ompb.SetBucket_NoAcl:
 		return grantsLess(b.Owner, b.Acl, set.GetAcl())

@@ -37,8 +37,9 @@ func (c *call) load(rows table.KeyTable, row []byte, at uint64) *ompb.KeyInfo {
 	return withoutAppends(rows.Get(c.tx, row), at)
 }
 
-// measureLayout prepares a version whose long lists of blocks and parts are read in pages, and which only has their
-// name, v.Layout. It cuts off what was appended after the raft index at, and fills in the totals of the layout.
+// measureLayout fills in the totals of v.Layout as they were at the raft index at, and cuts later appends off v. A
+// large version is read without its lists of blocks and parts. v.Layout names these lists, and clients fetch them in
+// pages.
 func (c *call) measureLayout(v *ompb.KeyInfo, at uint64) {
 	l := v.Layout
 	mayHaveAppends := v.Appends != nil

@@ -14,7 +14,7 @@ type versionWalk struct {
 	keys, older     *table.Iter
 	inKeys, inOlder bool   // whether the iterator is at a row
 	metadata        bool   // take returns metadata, tags and ACLs too
-	last            string // key of the previous version; the first version of a key is its latest
+	previousKey     string // key of the previous version; the first version of a key is its latest
 }
 
 func (c *call) walkVersions(b *ompb.BucketInfo, prefix string) *versionWalk {
@@ -50,7 +50,7 @@ func (w *versionWalk) seekOlder(key string, o order) {
 // key returns the key of the next version, "" at the end.
 func (w *versionWalk) key() string {
 	switch {
-	case w.current():
+	case w.nextIsCurrent():
 		return table.Keys.Name(w.keys)
 	case w.inOlder:
 		return table.Versions.Name(w.older)
@@ -58,8 +58,8 @@ func (w *versionWalk) key() string {
 	return ""
 }
 
-// current reports whether the next version is a current one.
-func (w *versionWalk) current() bool {
+// nextIsCurrent reports whether the next version is a current one.
+func (w *versionWalk) nextIsCurrent() bool {
 	if !w.inKeys {
 		return false
 	}
@@ -69,15 +69,15 @@ func (w *versionWalk) current() bool {
 // take returns the next version and advances.
 func (w *versionWalk) take() (v *ompb.KeyInfo) {
 	// The walk merges two tables: the current versions, and the older ones.
-	if w.current() {
+	if w.nextIsCurrent() {
 		v = w.decode(table.Keys, w.keys)
 		w.inKeys = w.keys.Next()
 	} else {
 		v = w.decode(table.Versions, w.older)
 		w.inOlder = w.older.Next()
 	}
-	v.Latest = v.Key != w.last // the versions of a key come newest first
-	w.last = v.Key
+	v.Latest = v.Key != w.previousKey // the versions of a key come newest first
+	w.previousKey = v.Key
 	return v
 }
 
@@ -149,7 +149,7 @@ func (w *versionWalk) startInKey(key, id string) error {
 	w.seekOlder(key, o)
 	if newest := w.c.newest(w.bucket, key); newest != nil && !orderOf(newest).older(o) {
 		// An earlier page had the newest version of the key, so take must not mark the next one as the latest.
-		w.last = key
+		w.previousKey = key
 	}
 	return nil
 }

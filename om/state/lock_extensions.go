@@ -14,12 +14,12 @@ const (
 	extensionGap = 2 * time.Hour
 )
 
-// forgetExtension drops one of the lock changes of v, so that an access key can extend a retention as often as it
-// likes. Of the key's extensions that the key has extended again, it forgets the one whose neighbours are closest in
-// time. A flood of extensions therefore displaces only its own entries.
+// forgetExtension shortens the limited list of v's lock changes, so that an access key can extend a retention as often
+// as it likes. It drops one intermediate extension by that access key. A flood of extensions therefore displaces only
+// its own entries.
 //
-// Invariant: the locks of v stay the same. A release that would have returned to the forgotten extension returns to a
-// retention that was set at most extensionGap earlier.
+// Invariant: the locks of v stay the same. A later release of locks may miss the forgotten extension. It then returns
+// to a retention that was set at most extensionGap earlier.
 func forgetExtension(v *ompb.KeyInfo, user, accessKey string) {
 	// own has the changes of the retention that this access key has made, the oldest first.
 	own := slices.DeleteFunc(slices.Clone(v.LockChanges), func(change *ompb.LockChange) bool {

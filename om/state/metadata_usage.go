@@ -86,7 +86,7 @@ func (c *call) exemptMetadata(b *ompb.BucketInfo, e *edit) amount {
 	}
 	// A version that loses grants or tags grows, because it keeps the former ones for a revocation. Below closingLevel,
 	// quotas refused that, and a replay of the log must do the same.
-	if c.closesVersion(e.old) && FeatureLevel(c.tx) >= closingLevel {
+	if c.reducesVersionAccess(e.old) && FeatureLevel(c.tx) >= closingLevel {
 		return e.growth()
 	}
 	return amount{}

@@ -19,8 +19,8 @@ const (
 // retains reports whether the retention is in effect at that time.
 func retains(r *ompb.Retention, now int64) bool { return r.GetMode() != "" && r.UntilNs > now }
 
-// locked returns an error if v must not be removed now. v may be nil.
-func locked(v *ompb.KeyInfo, now int64, bypass bool) error {
+// checkRemovable returns an error if v must not be removed now. v may be nil.
+func checkRemovable(v *ompb.KeyInfo, now int64, bypass bool) error {
 	r := v.GetRetention()
 	isBypassed := bypass && r.GetMode() == governance
 	switch {

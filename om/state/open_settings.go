@@ -41,7 +41,7 @@ func (c *call) openingsOfBucket(b *ompb.BucketInfo, suspects ompb.Suspects) *omp
 	page.HasPublicAcl = undoplan.IsPublicACL(b.Acl)
 	for _, name := range bucketsetting.Names() {
 		// open is a suspect's change that is still in effect. written also covers changes that were reverted.
-		open, written := c.openSetting(b, name, suspects)
+		open, written := c.openingOfSetting(b, name, suspects)
 		page.HasWrites = page.HasWrites || written
 		if open != nil {
 			page.Settings = append(page.Settings, open)
@@ -58,10 +58,10 @@ func (c *call) openingsOfBucket(b *ompb.BucketInfo, suspects ompb.Suspects) *omp
 	return page
 }
 
-// openSetting finds out whether a suspect's change of a setting is still in effect, by replaying the setting's history.
-// If so, open has the present value and the one from before that change; otherwise it is nil. written says whether
-// suspects have changed the setting at all.
-func (c *call) openSetting(b *ompb.BucketInfo, name string,
+// openingOfSetting finds out whether a suspect's change of a setting is still in effect, by replaying the setting's
+// history. If so, open has the present value and the one from before that change; otherwise it is nil. written says
+// whether suspects have changed the setting at all.
+func (c *call) openingOfSetting(b *ompb.BucketInfo, name string,
 	suspects ompb.Suspects) (open *ompb.OpenSetting, written bool) {
 	// The ledger tracks which values suspects have replaced. Values are compared by their fingerprints.
 	var ledger blame.Ledger

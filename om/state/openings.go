@@ -37,9 +37,9 @@ func (c *call) recordsAuthors() bool { return FeatureLevel(c.tx) >= authorsLevel
 // mayBeSuspect reports whether the request is signed or anonymous. Other requests come from a holder of the admin key.
 func (c *call) mayBeSuspect() bool { return c.req.HasSigner() || c.req.User == "" }
 
-// listOpenings returns a page of the changes that suspects have made in a bucket, and that are still in effect. The
-// first page has the settings; the later ones have the uploads, and then the versions. Suspects are the credentials
-// that an attacker has had. The first byte of r.From says in which table the search continues.
+// listOpenings returns a page of what an attacker has left behind in a bucket. r.Suspects are the attacker's
+// credentials. An opening is a change of theirs that is still in effect, such as a public ACL. The settings come first,
+// then the uploads, and then the versions. The first byte of r.From says in which table the search continues.
 func (c *call) listOpenings(r *ompb.ListOpenings) (*ompb.Response, error) {
 	if !r.ComparesBytes { // only the commands of earlier releases lack this flag
 		return nil, ozerr.New(ozerr.NotSupported, "this command is of an earlier version: use that of the server")
@@ -54,19 +54,19 @@ func (c *call) listOpenings(r *ompb.ListOpenings) (*ompb.Response, error) {
 	} else if err := checkForkComplete(b); err != nil {
 		return nil, err
 	} else if r.From[0] == uploadsTable {
-		page = c.openUploads(b, r.Suspects, r.From)
+		page = c.openingsOfUploads(b, r.Suspects, r.From)
 	} else {
-		page = c.openVersions(b, r)
+		page = c.openingsOfVersions(b, r)
 	}
 	// The response repeats the flag, which servers of earlier releases do not set.
 	page.ComparesBytes = true
 	return &ompb.Response{Result: &ompb.Response_Openings{Openings: page}}, nil
 }
 
-// openUploads returns a page of the unfinished uploads that suspects have created with an ACL, tags or locks. They
-// matter because the object gets these from the upload, whoever completes it. from is the page token: one byte with the
-// number of the table, and then a row key without its bucket id.
-func (c *call) openUploads(b *ompb.BucketInfo, suspects ompb.Suspects, from []byte) *ompb.Openings {
+// openingsOfUploads returns a page of the unfinished uploads that suspects have created with an ACL, tags or locks.
+// They matter because the object gets these from the upload, whoever completes it. from is the page token: one byte
+// with the number of the table, and then a row key without its bucket id.
+func (c *call) openingsOfUploads(b *ompb.BucketInfo, suspects ompb.Suspects, from []byte) *ompb.Openings {
 	// Unless the page fills up, the search continues with the current versions.
 	page := &ompb.Openings{Next: []byte{keysTable}}
 	searched := 0
@@ -90,10 +90,10 @@ func (c *call) openUploads(b *ompb.BucketInfo, suspects ompb.Suspects, from []by
 	return page
 }
 
-// openVersions searches a page of one table of versions for ACLs and tags that suspects have changed. Past versions are
-// only counted. r.From is the page token: one byte with the number of the table, and then a row key without its bucket
-// id.
-func (c *call) openVersions(b *ompb.BucketInfo, r *ompb.ListOpenings) *ompb.Openings {
+// openingsOfVersions searches a page of one table of versions for ACLs and tags that suspects have changed. Past
+// versions are only counted. r.From is the page token: one byte with the number of the table, and then a row key
+// without its bucket id.
+func (c *call) openingsOfVersions(b *ompb.BucketInfo, r *ompb.ListOpenings) *ompb.Openings {
 	number := min(r.From[0], pastTable)
 	rows := []table.KeyTable{keysTable: table.Keys, versionsTable: table.Versions, pastTable: table.Past}[number]
 	page := &ompb.Openings{}
@@ -116,7 +116,7 @@ func (c *call) openVersions(b *ompb.BucketInfo, r *ompb.ListOpenings) *ompb.Open
 			page.HasWrites = page.HasWrites || c.mayHaveRemoved(r, b, it.Key())
 		}
 		page.HasPublicAcl = page.HasPublicAcl || undoplan.IsPublicACL(v.Acl)
-		open := openLabels(v, r.Suspects)
+		open := openingOfLabels(v, r.Suspects)
 		if open.Acl == nil && open.TagSet == nil {
 			continue
 		}
@@ -157,9 +157,9 @@ func (c *call) mayHaveRemoved(r *ompb.ListOpenings, b *ompb.BucketInfo, pastRow 
 	return removal.GetTimeNs() >= r.SinceNs && mayBeWriter(r, removal.GetUser())
 }
 
-// openLabels replays the changes of the ACL and the tags of a version. The result has each of the two only if a change
-// of a suspect is still in effect.
-func openLabels(v *ompb.KeyInfo, suspects ompb.Suspects) *ompb.OpenVersion {
+// openingOfLabels finds out whether an attacker's change of the ACL or the tags of v is still in effect. For that, it
+// replays the recorded changes. In the result, Acl and TagSet are nil unless they have such a change.
+func openingOfLabels(v *ompb.KeyInfo, suspects ompb.Suspects) *ompb.OpenVersion {
 	// A ledger tracks which values suspects have replaced, and whether somebody has reverted that.
 	var acl, tags blame.Ledger
 	for i, change := range v.LabelChanges {

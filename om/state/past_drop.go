@@ -166,9 +166,8 @@ func noteThinned(h *ompb.BucketHistory, rm removal, written uint64) {
 	}
 }
 
-// noteLossForUndo records the eviction of v for three kinds of undo, which need v even if the state to which they
-// return does not show it. Each kind has a field with the raft index of its last lost removal, so that such an undo can
-// warn.
+// noteLossForUndo records that v was evicted, so that a later undo can warn that it is incomplete. Three kinds of undo
+// need more than the versions of their point in time. For each kind, h keeps the raft index of the last lost removal.
 func (c *call) noteLossForUndo(h *ompb.BucketHistory, rm removal, v *ompb.KeyInfo) {
 	if v.Author() != rm.User { // an undo of rm.User's changes would restore the version
 		h.ThinnedOthers = max(h.ThinnedOthers, rm.removed.index)
@@ -187,7 +186,8 @@ func (c *call) noteLossForUndo(h *ompb.BucketHistory, rm removal, v *ompb.KeyInf
 	}
 }
 
-// removals returns up to limit removals of a bucket, from a row up to a raft index.
+// removals yields the removals of a bucket, the oldest first. It begins at the row key from. It ends after limit
+// removals, or after those of the raft index to.
 func removals(tx *table.Txn, bucket uint64, from []byte, to uint64, limit int) iter.Seq[removal] {
 	return func(yield func(removal) bool) {
 		for row, r := range table.Removals.Scan(tx, table.U64(bucket), from) {

@@ -190,7 +190,7 @@ func (c *call) resendRemoval(b *ompb.BucketInfo, p pastVersion) {
 	}
 	const wasNewest = true
 	for _, t := range c.replicatedTo(b) {
-		c.markRemoved(b, t, v, wasNewest)
+		c.queueRemoved(b, t, v, wasNewest)
 	}
 	// Record how many targets know of the removal now, so that the next undo does not send it again.
 	r.SentTo = c.targetsOfRemoval(b, v)

@@ -53,7 +53,7 @@ func (c *call) storedAt(bucket uint64, key string, at uint64) *ompb.KeyInfo {
 	it := table.Past.Iter(c.tx, table.VersionsKey(bucket, key))
 	defer it.Close()
 	// Past versions are sorted by their removal. The wanted one was removed after at, but was current by then.
-	for ok := it.Seek(table.PastKey(bucket, key, at+1, 0)); ok && !isLater(it, at); ok = it.Next() {
+	for ok := it.Seek(table.PastKey(bucket, key, at+1, 0)); ok && !becameCurrentAfter(it, at); ok = it.Next() {
 		if table.Past.DecodeHead(it).CurrentSince <= at {
 			return c.load(table.Past, it.Key(), at)
 		}
@@ -61,9 +61,9 @@ func (c *call) storedAt(bucket uint64, key string, at uint64) *ompb.KeyInfo {
 	return nil
 }
 
-// isLater reports whether the past version under the iterator became current after the raft index at. If
+// becameCurrentAfter reports whether the past version under the iterator became current after the raft index at. If
 // so, none of the key's remaining past versions was current at that index either.
-func isLater(it *table.Iter, at uint64) bool {
+func becameCurrentAfter(it *table.Iter, at uint64) bool {
 	v := table.Past.DecodeHead(it)
 	return v.CurrentSince > at && wasCurrent(v, lastPosition(it.Key()))
 }
@@ -148,7 +148,7 @@ func firstKey(a, b string) string {
 func (w *keyWalk) take(key string) (v *ompb.KeyInfo) {
 	// The version of the state is either still current, or among the past versions. Both iterators must move on.
 	if w.inKeys && table.Keys.Name(w.keys) == key {
-		v = w.visible(table.Keys, w.keys)
+		v = w.decodeIfVisible(table.Keys, w.keys)
 		w.inKeys = w.keys.Next()
 	}
 	if w.inPast && table.Past.Name(w.past) == key {
@@ -169,7 +169,7 @@ func (w *keyWalk) take(key string) (v *ompb.KeyInfo) {
 func (w *keyWalk) pastVersion(key string) *ompb.KeyInfo {
 	w.skipPast(table.PastKey(w.bucket.Id, key, w.at+1, 0)) // what was removed up to w.at is not in the state
 	for ; w.inPast && table.Past.Name(w.past) == key; w.inPast = w.past.Next() {
-		if v := w.visible(table.Past, w.past); v != nil || isLater(w.past, w.at) {
+		if v := w.decodeIfVisible(table.Past, w.past); v != nil || becameCurrentAfter(w.past, w.at) {
 			return v
 		}
 	}
@@ -187,9 +187,9 @@ func (w *keyWalk) skipPast(row []byte) {
 	}
 }
 
-// visible returns the version under the iterator as it was at the raft index w.at, or nil if it became current only
-// later.
-func (w *keyWalk) visible(rows table.KeyTable, it *table.Iter) (v *ompb.KeyInfo) {
+// decodeIfVisible returns the version under the iterator as it was at the raft index w.at, or nil if it became current
+// only later.
+func (w *keyWalk) decodeIfVisible(rows table.KeyTable, it *table.Iter) (v *ompb.KeyInfo) {
 	switch w.detail {
 	case headOnly:
 		v = rows.DecodeHead(it)

@@ -22,8 +22,8 @@ func (c *call) measureSnapshots(b *ompb.BucketInfo, all []*ompb.SnapshotInfo) {
 	}
 }
 
-// ProtectedBytes returns the total size of the past versions that a snapshot shows, that an administrator's undo
-// has replaced, or that the bucket held just before a raft index. It reads all of the bucket's past versions.
+// ProtectedBytes adds up the past versions that no budget may evict. There are three kinds: the versions in a snapshot,
+// those replaced by an administrator's undo, and the originals. It reads all of the bucket's past versions.
 func ProtectedBytes(tx *table.Txn, bucket uint64, h *ompb.BucketHistory, index uint64) (bytes uint64) {
 	for rm := range removals(tx, bucket, nil, present, math.MaxInt) {
 		v := table.Past.Head(tx, rm.row())

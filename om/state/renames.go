@@ -29,8 +29,9 @@ func CurrentCopy(tx *table.Txn, bucket uint64, past *ompb.KeyInfo) string {
 	return ""
 }
 
-// BeforeRenames returns the head of the version that was renamed to past, or past itself if there is none. S3 clients
-// rename with a copy and a deletion. So the original shares the blocks, has another key, is older, and was deleted.
+// BeforeRenames finds the original of the renamed version past, and returns its head. If there is none, it returns
+// past. S3 clients rename with a copy and a deletion. So the original shares the blocks, has another key, is older, and
+// was deleted.
 func BeforeRenames(tx *table.Txn, bucket uint64, past *ompb.KeyInfo) *ompb.KeyInfo {
 	for _, name := range sharers(tx, bucket, past, pastReferenceKind) {
 		earlier := pastVersion{bucket: bucket, removed: lastPosition(name)}
@@ -46,8 +47,9 @@ func BeforeRenames(tx *table.Txn, bucket uint64, past *ompb.KeyInfo) *ompb.KeyIn
 	return past
 }
 
-// sharers returns references of one kind from a bucket to the first block of v, without their kind and bucket. It
-// returns none if the block is not shared.
+// sharers finds the versions in a bucket that share the first block of v. kind selects live or past versions. It
+// returns up to maxSharers references, each without its leading kind and bucket id. If nothing but v uses the block,
+// the result is empty.
 func sharers(tx *table.Txn, bucket uint64, v *ompb.KeyInfo, kind byte) (names [][]byte) {
 	if len(v.GetBlocks()) == 0 {
 		return nil

@@ -39,9 +39,9 @@ func (c *call) putSession(client string, s session) {
 	table.Sessions.Put(c.tx, []byte(client), binary.BigEndian.AppendUint64(v, uint64(s.lastNs)))
 }
 
-// firstResponse returns a response and true if the request must not be executed. That is the stored response if the
-// request is a repetition, or an error if its client id or its sequence number is invalid.
-func (c *call) firstResponse() (*ompb.Response, bool) {
+// responseWithoutExecuting returns a response and true if the request must not be executed. That is the stored response
+// if the request is a repetition, or an error if its client id or its sequence number is invalid.
+func (c *call) responseWithoutExecuting() (*ompb.Response, bool) {
 	client := c.req.ClientId
 	seq := c.req.Sequence
 	if client == "" {

@@ -14,10 +14,10 @@ import (
 // Invariant: if a target may lack a change that one of its rules selects, a row in table.Unsent tells the sender to
 // examine that version. To mark a version is to write such a row, which happens in the raft entry of the change.
 
-// markEdit queues the versions of an applied edit for each target of replication. wasNewest says whether the old
+// queueEdit queues the versions of an applied edit for each target of replication. wasNewest says whether the old
 // version was the newest of its key. A copy from another store is only counted, so that two stores cannot send a change
 // back and forth.
-func (c *call) markEdit(b *ompb.BucketInfo, why cause, e *edit, wasNewest bool) {
+func (c *call) queueEdit(b *ompb.BucketInfo, why cause, e *edit, wasNewest bool) {
 	for _, t := range c.replicatedTo(b) {
 		if why == byCopy {
 			c.countLeftOut(b, t, e)
@@ -25,16 +25,16 @@ func (c *call) markEdit(b *ompb.BucketInfo, why cause, e *edit, wasNewest bool) 
 		}
 		sameContent := e.inPlace() && e.appended == nil
 		if sameContent && e.old.VersionId == e.new.VersionId {
-			c.markChanged(b, t, e.new)
+			c.queueChanged(b, t, e.new)
 			continue
 		}
 		// At the target, a new version with the same id replaces the old one, which then needs no removal.
 		reusesID := e.new != nil && versionid.Dashed(e.old.GetVersionId()) == versionid.Dashed(e.new.VersionId)
 		if e.old != nil && !reusesID {
-			c.markRemoved(b, t, e.old, wasNewest)
+			c.queueRemoved(b, t, e.old, wasNewest)
 		}
 		if e.new != nil {
-			c.markWritten(b, t, e.new)
+			c.queueWritten(b, t, e.new)
 		}
 	}
 }
@@ -59,8 +59,8 @@ func ruleForKey(t *ompb.ReplicationTarget, key string) *ompb.ReplicationRule {
 	return replicationrule.Match(t, key, nil, anyTags)
 }
 
-// markWritten queues a stored version or delete marker for a target, if a rule selects it.
-func (c *call) markWritten(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo) {
+// queueWritten queues a stored version or delete marker for a target, if a rule selects it.
+func (c *call) queueWritten(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo) {
 	anyTags := v.DeleteMarker // a marker has no tags, so filters by tags do not apply
 	rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), anyTags)
 	if rule == nil {
@@ -72,15 +72,15 @@ func (c *call) markWritten(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *omp
 	// A target without versions gets only the newest version, and a deletion instead of a delete marker.
 	switch {
 	case c.newest(b, v.Key).SameVersion(v):
-		c.mark(t, v, &ompb.Unsent{Written: true, Removed: v.DeleteMarker && !t.Address.Versions})
+		c.queueVersion(t, v, &ompb.Unsent{Written: true, Removed: v.DeleteMarker && !t.Address.Versions})
 	case t.Address.Versions:
 		// The target sorts versions by date, so v is sent with a date before that of the newest version.
-		c.mark(t, v, &ompb.Unsent{Written: true, DateNs: c.dateOfOlder(b, v)})
+		c.queueVersion(t, v, &ompb.Unsent{Written: true, DateNs: c.dateOfOlder(b, v)})
 	}
 }
 
-// markChanged queues a version for a target after its tags or its lock have changed.
-func (c *call) markChanged(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo) {
+// queueChanged queues a version for a target after its tags or its lock have changed.
+func (c *call) queueChanged(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo) {
 	const anyTags = false
 	rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), anyTags)
 	if rule == nil {
@@ -90,20 +90,20 @@ func (c *call) markChanged(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *omp
 	ruleApplies := !v.Imported || rule.ReplicaChanges
 	targetHasVersion := t.Address.Versions || isCurrent(v)
 	if ruleApplies && targetHasVersion {
-		c.mark(t, v, &ompb.Unsent{DateNs: c.dateOfOlder(b, v)})
+		c.queueVersion(t, v, &ompb.Unsent{DateNs: c.dateOfOlder(b, v)})
 	}
 }
 
-// markRemoved marks a removed version whose id no other version has taken.
-func (c *call) markRemoved(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo, wasNewest bool) {
-	if row := removalMark(b, t, v, wasNewest); row != nil {
-		c.mark(t, v, row)
+// queueRemoved marks a removed version whose id no other version has taken.
+func (c *call) queueRemoved(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo, wasNewest bool) {
+	if row := unsentRemoval(b, t, v, wasNewest); row != nil {
+		c.queueVersion(t, v, row)
 	}
 }
 
-// removalMark returns the row that queues the removal of v for a target, or nil if the target does not get the removal.
-// A rule has two switches: Deletes sends the deletions of versions, and DeleteMarkers those of keys.
-func removalMark(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo, wasNewest bool) *ompb.Unsent {
+// unsentRemoval returns the row that queues the removal of v for a target, or nil if the target does not get the
+// removal. A rule has two switches: Deletes sends the deletions of versions, and DeleteMarkers those of keys.
+func unsentRemoval(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo, wasNewest bool) *ompb.Unsent {
 	rule := ruleForKey(t, v.Key)
 	if rule == nil {
 		return nil
@@ -128,7 +128,7 @@ func removalMark(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo,
 func (c *call) targetsOfRemoval(b *ompb.BucketInfo, v *ompb.KeyInfo) (n uint32) {
 	const wasNewest = true
 	for _, t := range c.replicatedTo(b) {
-		if removalMark(b, t, v, wasNewest) != nil {
+		if unsentRemoval(b, t, v, wasNewest) != nil {
 			n++
 		}
 	}
@@ -160,8 +160,8 @@ func (c *call) dateOfOlder(b *ompb.BucketInfo, v *ompb.KeyInfo) int64 {
 	return 0
 }
 
-// mark adds a row for v to table.Unsent. t must point into the row that c.targets returns in this transaction.
-func (c *call) mark(t *ompb.ReplicationTarget, v *ompb.KeyInfo, row *ompb.Unsent) {
+// queueVersion adds a row for v to table.Unsent. t must point into the row that c.targets returns in this transaction.
+func (c *call) queueVersion(t *ompb.ReplicationTarget, v *ompb.KeyInfo, row *ompb.Unsent) {
 	row.Position = table.PositionKey(c.index, c.tx.Ordinal(c.index))
 	row.Key = v.Key
 	row.VersionId = sentAs(t, v)
@@ -178,9 +178,9 @@ func sentAs(t *ompb.ReplicationTarget, v *ompb.KeyInfo) string {
 	return ""
 }
 
-// markExisting queues one page of a bucket's existing versions for a target, as far as its rules select them. t.Scan is
-// the last version that was examined. The versions of a key come newest first.
-func (c *call) markExisting(t *ompb.ReplicationTarget) {
+// queueExisting queues one page of a bucket's existing versions for a target, as far as its rules select them. t.Scan
+// is the last version that was examined. The versions of a key come newest first.
+func (c *call) queueExisting(t *ompb.ReplicationTarget) {
 	w := c.walkVersions(&ompb.BucketInfo{Id: t.BucketId}, "")
 	cursor := t.Scan
 	defer w.close()
@@ -228,7 +228,7 @@ func (c *call) queueScanned(t *ompb.ReplicationTarget, v *ompb.KeyInfo, row *omp
 		wanted = t.Address.Versions && rule.DeleteMarkers
 	}
 	if wanted {
-		c.mark(t, v, row)
+		c.queueVersion(t, v, row)
 	}
 }
 

@@ -108,7 +108,7 @@ func (c *call) finishUnsent(r *ompb.FinishUnsent) (*ompb.Response, error) {
 	}
 	// Waiting includes the failed rows, so the difference is the backlog that the sender has not tried yet.
 	if t.Scan != nil && t.Waiting-t.Failed < scanBehind {
-		c.markExisting(t)
+		c.queueExisting(t)
 	}
 	c.putTargets(r.BucketId, all)
 	return nil, nil

@@ -48,8 +48,9 @@ func (c *call) newAuthor() *ompb.Author {
 		TimeNs: c.earliestNow(), DateNs: c.latestNow()}
 }
 
-// defaultSince returns the default retention of b, or nil if the default was different at the given raft index.
-func (c *call) defaultSince(b *ompb.BucketInfo, index uint64) *ompb.ObjectLock {
+// unchangedDefault returns the default retention of b, provided that b had the same default at a raft index. Otherwise
+// it returns nil.
+func (c *call) unchangedDefault(b *ompb.BucketInfo, index uint64) *ompb.ObjectLock {
 	if b.ObjectLock.GetMode() == "" {
 		return nil
 	}

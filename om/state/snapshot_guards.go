@@ -23,9 +23,8 @@ func (c *call) checkFolderEmpty(b *ompb.BucketInfo, name string) error {
 	return err
 }
 
-// checkOutsideSnapshots refuses a new key that would hide snapshots, which clients see as virtual folders,
-// ".snapshot/NAME/". Clients check this when a write begins, but the snapshot may be taken while the write is in
-// progress.
+// checkOutsideSnapshots refuses a new key that would hide snapshots. Clients see each snapshot as a virtual folder,
+// ".snapshot/NAME/". They check the key when a write begins, but the snapshot may be taken during the write.
 func (c *call) checkOutsideSnapshots(b *ompb.BucketInfo, why cause, key string) error {
 	rest, below := strings.CutPrefix(key, snapshotRoot)
 	if !below {

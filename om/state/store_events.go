@@ -31,12 +31,12 @@ func (c *call) emit(b *ompb.BucketInfo, event string, k *ompb.KeyInfo) {
 	if b.Documents["notification"] == 0 {
 		return
 	}
-	if c.notified == nil {
+	if c.notifications == nil {
 		document := table.Documents.Get(c.tx, table.DocumentKey(b.Id, "notification"))
 		config, _ := notification.Decode(document.GetContent()) // checkDocument has accepted it
-		c.notified = cmp.Or(config, &notification.Config{})
+		c.notifications = cmp.Or(config, &notification.Config{})
 	}
-	for _, r := range c.notified.Targets {
+	for _, r := range c.notifications.Targets {
 		if notification.Wants(r, event, k.Key) {
 			c.putEvent(b, r, event, k)
 		}

@@ -202,7 +202,7 @@ func (c *call) restoredCopy(b *ompb.BucketInfo, v *ompb.KeyInfo, renewed bool) *
 		v.Replicated = replicated
 	}
 	if !retains(v.Retention, c.latestNow()) {
-		v.Retention = c.defaultSince(b, v.WrittenIndex).RetentionFrom(c.latestNow())
+		v.Retention = c.unchangedDefault(b, v.WrittenIndex).RetentionFrom(c.latestNow())
 	}
 	return v
 }

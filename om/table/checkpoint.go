@@ -74,7 +74,7 @@ func writeCheckpoint(dir string, p position, sync func(string) error) error {
 // complete. The index would then claim rows that are gone. Syncing every commit avoids that, but costs a second fsync
 // for each entry.
 func (db *DB) Barrier() (index, term uint64, err error) {
-	if db.ro {
+	if db.readOnly {
 		return 0, 0, errors.New("barrier of a read-only database")
 	}
 	db.barrier.Lock()
@@ -85,7 +85,7 @@ func (db *DB) Barrier() (index, term uint64, err error) {
 	db.mu.Lock()
 	p := db.applied
 	durable := db.durable
-	write := db.behind
+	write := db.lastWrite
 	db.mu.Unlock()
 	if p == durable {
 		return p.index, p.term, nil
@@ -143,8 +143,8 @@ func isLog(name string) bool {
 	return strings.HasSuffix(name, ".mem") || strings.HasSuffix(name, ".vlog")
 }
 
-// isLocked reports whether another file handle has badger's lock. If not, f has it afterwards.
-func isLocked(f *os.File) bool {
+// tryLock takes badger's lock on the directory f, without waiting. It reports whether somebody else holds the lock.
+func tryLock(f *os.File) (heldByOther bool) {
 	err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	return errors.Is(err, unix.EWOULDBLOCK)
 }

@@ -27,14 +27,14 @@ type position struct{ index, term uint64 }
 // DB is om's metadata store. There can be any number of Views, but only one Update at a time. All
 // methods are safe for concurrent use.
 type DB struct {
-	dir   string
-	b     *badger.DB
-	ro    bool
-	sync  func(path string) error // atomicfile.Sync; tests make it fail
-	hot   *hotRows
-	gaps  gaps
-	walk  walkLimits                                                     // tests change it
-	store func(b *badger.DB, rows map[string][]byte, index uint64) error // storeRows; tests hold it up
+	dir      string
+	b        *badger.DB
+	readOnly bool
+	sync     func(path string) error // atomicfile.Sync; tests make it fail
+	hot      *hotRows
+	gaps     gaps
+	walk     walkLimits                                                     // tests change it
+	store    func(b *badger.DB, rows map[string][]byte, index uint64) error // storeRows; tests hold it up
 
 	readDisk  func(path string) ([]byte, error) // uncached.ReadFile; tests damage the result
 	rewritten atomic.Uint64                     // see Rewritten
@@ -50,11 +50,11 @@ type DB struct {
 	note    []byte     // content of MANIFEST.NOTE
 	failed  error      // of an fsync, after which the content of the disk is unknown
 
-	mu      sync.Mutex // guards the rest
-	applied position
-	durable position
-	views   map[uint64]int // open views by index
-	behind  *pendingWrite  // the commit at applied, until badger has all its rows
+	mu        sync.Mutex // guards the rest
+	applied   position
+	durable   position
+	views     map[uint64]int // open views by index
+	lastWrite *pendingWrite  // the commit at applied, until badger has all its rows
 }
 
 // Open opens or creates the database in dir. It completes or undoes an interrupted Replace, and verifies the files; for
@@ -78,16 +78,16 @@ func Open(dir string, o Options) (*DB, error) {
 		err = errors.Join(atomicfile.MkdirAll(dir, 0o700), removeEmptyLogs(dir))
 	}
 	db := &DB{
-		dir:     dir,
-		ro:      o.ReadOnly,
-		sync:    atomicfile.Sync,
-		applied: checkpoint,
-		durable: checkpoint,
-		views:   make(map[uint64]int),
-		hot:     newHotRows(checkpoint.index),
-		gaps:    gaps{index: checkpoint.index},
-		walk:    walkLimits{seek: 32, record: 2000},
-		store:   storeRows,
+		dir:      dir,
+		readOnly: o.ReadOnly,
+		sync:     atomicfile.Sync,
+		applied:  checkpoint,
+		durable:  checkpoint,
+		views:    make(map[uint64]int),
+		hot:      newHotRows(checkpoint.index),
+		gaps:     gaps{index: checkpoint.index},
+		walk:     walkLimits{seekAfter: 32, minGap: 2000},
+		store:    storeRows,
 
 		readDisk:   uncached.ReadFile,
 		results:    make(map[string]Sum),
@@ -117,7 +117,7 @@ func Open(dir string, o Options) (*DB, error) {
 func openError(dir string, err error) error {
 	if f, lockErr := os.Open(dir); lockErr == nil { // badger locks the directory itself
 		defer f.Close()
-		if isLocked(f) {
+		if heldByOther := tryLock(f); heldByOther {
 			return fmt.Errorf("%w: %s", ErrLocked, dir)
 		}
 	}
@@ -148,7 +148,7 @@ func (db *DB) checkCheckpoint() error {
 // Close makes a Barrier and closes the database. The caller must discard all transactions first.
 func (db *DB) Close() error {
 	err := db.awaitWrite()
-	if err == nil && !db.ro {
+	if err == nil && !db.readOnly {
 		_, _, err = db.Barrier()
 	}
 	return errors.Join(err, db.b.Close())
@@ -183,7 +183,7 @@ func (db *DB) View() *Txn {
 	defer db.mu.Unlock()
 	at := db.applied.index
 	db.views[at]++
-	return &Txn{db: db, index: at, b: db.b.NewTransactionAt(at, false), behind: db.behind, err: db.Err()}
+	return &Txn{db: db, index: at, b: db.b.NewTransactionAt(at, false), lastWrite: db.lastWrite, err: db.Err()}
 }
 
 // Update returns a transaction that can write. Its reads see the applied state and its own writes.

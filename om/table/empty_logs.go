@@ -19,7 +19,7 @@ func removeEmptyLogs(dir string) error {
 		return err
 	}
 	defer f.Close() // also releases the lock
-	if isLocked(f) {
+	if heldByOther := tryLock(f); heldByOther {
 		return ErrLocked
 	}
 	entries, err := f.ReadDir(-1)

@@ -103,8 +103,8 @@ func Import(dir string, r io.Reader, o Options) (index, term uint64, err error) 
 
 // importInto builds a database in dir from an export, makes it durable, and returns its position in the raft log.
 func importInto(dir string, r io.Reader, o Options) (p position, err error) {
-	in := &summed{r: bufio.NewReaderSize(r, 256<<10), sum: crc32c.New()}
-	if p, err = in.header(); err != nil {
+	in := &exportReader{r: bufio.NewReaderSize(r, 256<<10), sum: crc32c.New()}
+	if p, err = in.readHeader(); err != nil {
 		return p, err
 	}
 	o.ReadOnly = false
@@ -127,7 +127,7 @@ func importInto(dir string, r io.Reader, o Options) (p position, err error) {
 
 // buildTables writes the rows of the stream at an index, and checks its end and their Sum. The rows are sorted, so they
 // go straight into the tables of the lowest level, without logs and compactions.
-func buildTables(w *badger.StreamWriter, in *summed, index uint64) error {
+func buildTables(w *badger.StreamWriter, in *exportReader, index uint64) error {
 	defer w.Cancel()
 	if err := w.Prepare(); err != nil {
 		return err
@@ -137,12 +137,12 @@ func buildTables(w *badger.StreamWriter, in *summed, index uint64) error {
 	var last []byte
 	var rows tally
 	for count := uint64(0); ; count++ {
-		key, value, err := in.row()
+		key, value, err := in.readRow()
 		switch {
 		case err != nil:
 			return err
 		case key == nil: // the rows have ended
-			return errors.Join(cmp.Or(in.trailer(count), rows.check()), w.Write(batch), w.Flush())
+			return errors.Join(cmp.Or(in.readTrailer(count), rows.check()), w.Write(batch), w.Flush())
 		case len(key) > maxKey || bytes.Compare(key, last) <= 0: // badger would end the process
 			return fmt.Errorf("%w: export with a bad key in row %d", ErrCorrupt, count)
 		}
@@ -160,13 +160,13 @@ func buildTables(w *badger.StreamWriter, in *summed, index uint64) error {
 	}
 }
 
-// summed reads an export and keeps its checksum.
-type summed struct {
+// exportReader reads an export and keeps its checksum.
+type exportReader struct {
 	r   *bufio.Reader
 	sum hash.Hash32
 }
 
-func (s *summed) ReadByte() (byte, error) {
+func (s *exportReader) ReadByte() (byte, error) {
 	b, err := s.r.ReadByte()
 	if err == nil {
 		s.sum.Write([]byte{b})
@@ -175,7 +175,7 @@ func (s *summed) ReadByte() (byte, error) {
 }
 
 // take reads n bytes. n comes from the stream and may be wrong, so take checks it first.
-func (s *summed) take(n uint64) ([]byte, error) {
+func (s *exportReader) take(n uint64) ([]byte, error) {
 	if n > MaxValue+1<<16 {
 		return nil, fmt.Errorf("%w: export with a frame of %d bytes", ErrCorrupt, n)
 	}
@@ -187,8 +187,8 @@ func (s *summed) take(n uint64) ([]byte, error) {
 	return b, nil
 }
 
-// header reads the position, and skips the cluster id.
-func (s *summed) header() (p position, err error) {
+// readHeader reads the position, and skips the cluster id.
+func (s *exportReader) readHeader() (p position, err error) {
 	b, err := s.take(8 + 8 + 8) // magic, index, term
 	if err != nil {
 		return p, err
@@ -205,8 +205,8 @@ func (s *summed) header() (p position, err error) {
 	return p, err
 }
 
-// row returns the next row, nil after the last.
-func (s *summed) row() (key, value []byte, err error) {
+// readRow returns the next row, nil after the last.
+func (s *exportReader) readRow() (key, value []byte, err error) {
 	keyLength, err := binary.ReadUvarint(s)
 	if err != nil || keyLength == 0 {
 		return nil, nil, err
@@ -222,8 +222,8 @@ func (s *summed) row() (key, value []byte, err error) {
 	return key, value, err
 }
 
-// trailer reads the end of an export, and verifies the number of rows and the checksum.
-func (s *summed) trailer(rows uint64) error {
+// readTrailer reads the end of an export, and verifies the number of rows and the checksum.
+func (s *exportReader) readTrailer(rows uint64) error {
 	b, err := s.take(8)
 	if err != nil {
 		return err

@@ -66,7 +66,7 @@ func (db *DB) fail(err error) error {
 	}
 	// The file that tells Open to verify is written first, because a transaction that sees the failure ends the
 	// process.
-	if !db.ro {
+	if !db.readOnly {
 		err = errors.Join(err, atomicfile.ReplaceFile(filepath.Join(db.dir, suspectName), nil, atomicfile.Sync))
 	}
 	f.first.Store(&err)

@@ -139,7 +139,7 @@ func TestDamageIsNeverRead(t *testing.T) {
 				flipBit(t, filepath.Join(dir, name), at)
 			}
 			if n%4 == 0 {
-				db.walk = walkLimits{seek: 1, record: 1} // the scan seeks and records gaps
+				db.walk = walkLimits{seekAfter: 1, minGap: 1} // the scan seeks and records gaps
 			}
 			if rightOrFails(t, db, rows, n%2 == 0) {
 				byReads++

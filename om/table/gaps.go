@@ -25,16 +25,16 @@ const (
 
 // walkLimits say how many dead entries a view passes one by one.
 type walkLimits struct {
-	seek   int // after so many versions of a row it seeks, and after so many tombstones it looks for a gap
-	record int // so many tombstones make a gap
+	seekAfter int // after so many versions of a row it seeks, and after so many tombstones it looks for a gap
+	minGap    int // so many tombstones make a gap
 }
 
 // gap is a range of row keys, without its end.
 type gap struct {
-	from, to string
-	watched  uint64 // the commits after this index have shortened it
-	emptyAt  uint64 // 0: not confirmed
-	recorded time.Time
+	from, to     string
+	watchedSince uint64 // the commits after this index have shortened it
+	emptyAt      uint64 // 0: not confirmed
+	recorded     time.Time
 }
 
 // gaps are the latest ranges in which a view has passed many tombstones and found no row.
@@ -44,8 +44,9 @@ type gaps struct {
 	list  []gap
 }
 
-// skip returns the range without rows around key in the state at an index. Both ends are key if none is known.
-func (g *gaps) skip(key []byte, index uint64) (from, to []byte) {
+// around looks up the gap that contains key, so that a scan can jump over it. A gap is a range of row keys with only
+// deleted rows. index is the raft index of the scan's view. If no gap is known, both results are key.
+func (g *gaps) around(key []byte, index uint64) (from, to []byte) {
 	from = key
 	to = key
 	g.mu.RLock()
@@ -62,16 +63,16 @@ func (g *gaps) skip(key []byte, index uint64) (from, to []byte) {
 	return from, to
 }
 
-// record notes that a view at an index has found no row in a range, so that later scans can skip it. If there were
-// commits after that index, they may have written into the range. The gap is then unconfirmed (emptyAt is 0) until a
-// later view finds it empty too.
+// record remembers a gap, so that later scans can skip it: the view at index has found no row between from and to. A
+// commit after that index may have written into the range. In that case the gap stays unconfirmed (emptyAt is 0) until
+// a later view finds it empty too.
 func (g *gaps) record(from, to string, index uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for i, e := range g.list {
-		// Each commit after e.watched has shortened the gap if necessary. A view that has seen all earlier commits can
-		// therefore confirm the gap.
-		canConfirm := e.emptyAt == 0 && e.watched <= index
+		// Each commit after e.watchedSince has shortened the gap if necessary. A view that has seen all earlier commits
+		// can therefore confirm the gap.
+		canConfirm := e.emptyAt == 0 && e.watchedSince <= index
 		beginsInRange := from <= e.from && e.from < to
 		if canConfirm && beginsInRange {
 			g.list[i].to = min(e.to, to)
@@ -79,7 +80,7 @@ func (g *gaps) record(from, to string, index uint64) {
 			return
 		}
 	}
-	e := gap{from: from, to: to, watched: g.index, recorded: time.Now()}
+	e := gap{from: from, to: to, watchedSince: g.index, recorded: time.Now()}
 	if index == g.index { // otherwise a later commit may have written into the range
 		e.emptyAt = index
 	}
@@ -111,7 +112,7 @@ func (g *gaps) commit(writes map[string][]byte, index uint64) {
 
 // seekInView moves badger's iterator of a view to the first row at or after key.
 func (i *Iter) seekInView(key []byte) {
-	from, to := i.t.db.gaps.skip(key, i.t.index)
+	from, to := i.t.db.gaps.around(key, i.t.index)
 	i.it.Seek(to)
 	i.passTombstones(from)
 }
@@ -121,7 +122,7 @@ func (i *Iter) passVersions() {
 	i.passed = append(append(i.passed[:0], i.it.Item().Key()...), 0) // the smallest key after the current one
 	key := i.passed[:len(i.passed)-1]
 	// Most rows have few versions, and a few steps cost less than a seek.
-	for range i.t.db.walk.seek {
+	for range i.t.db.walk.seekAfter {
 		i.it.Next()
 		if !i.it.Valid() || !bytes.Equal(i.it.Item().Key(), key) {
 			return
@@ -130,9 +131,9 @@ func (i *Iter) passVersions() {
 	i.it.Seek(i.passed)
 }
 
-// passTombstones moves badger's iterator past the tombstones of deleted rows, to the next live row. The iterator must
-// be at the newest version of a key. The view must have no row between start and that key, because a long walk is
-// remembered as a gap from start on, which later scans skip.
+// passTombstones moves badger's iterator past deleted rows, to the next live row. A long walk is remembered as a gap,
+// which later scans skip. The gap begins at start, so the view must have no row between start and the iterator. The
+// iterator must be at the newest version of a key.
 func (i *Iter) passTombstones(start []byte) {
 	if !i.atTombstone() {
 		return
@@ -144,14 +145,14 @@ func (i *Iter) passTombstones(start []byte) {
 		i.passVersions()
 		// Now and then, look for a known gap, and jump to its end.
 		count++
-		if count%db.walk.seek == 0 && i.atTombstone() {
+		if count%db.walk.seekAfter == 0 && i.atTombstone() {
 			key := i.it.Item().Key()
-			if _, to := db.gaps.skip(key, i.t.index); !bytes.Equal(to, key) {
+			if _, to := db.gaps.around(key, i.t.index); !bytes.Equal(to, key) {
 				i.it.Seek(to)
 			}
 		}
 	}
-	if count < db.walk.record || !i.t.intact() {
+	if count < db.walk.minGap || !i.t.intact() {
 		return
 	}
 	// The walk was long, so remember its range for later views.

@@ -24,7 +24,7 @@ func openForGaps(t testing.TB) *DB {
 
 // A few tombstones make a gap here. Views of all ages must still find the rows and values of their own state.
 func TestGapsHideNoRow(t *testing.T) {
-	for _, walk := range []walkLimits{{seek: 1, record: 1}, {seek: 2, record: 3}, {seek: 32, record: 1}} {
+	for _, walk := range []walkLimits{{seekAfter: 1, minGap: 1}, {seekAfter: 2, minGap: 3}, {seekAfter: 32, minGap: 1}} {
 		t.Run(fmt.Sprint(walk), func(t *testing.T) { gapsHideNoRow(t, walk) })
 	}
 }
@@ -58,7 +58,7 @@ func gapsHideNoRow(t *testing.T, walk walkLimits) {
 		}
 		for range 3 {
 			v, prefix, from := views[random.IntN(len(views))], name()[:random.IntN(2)], name()[:random.IntN(3)]
-			if start, end := db.gaps.skip(Inherited.key([]byte(from)), v.tx.index); string(start) != string(end) {
+			if start, end := db.gaps.around(Inherited.key([]byte(from)), v.tx.index); string(start) != string(end) {
 				skipped++
 			}
 			var got, want []string

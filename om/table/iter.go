@@ -12,17 +12,17 @@ import (
 // Iter iterates over the rows of one table with a prefix, in byte order. Close it before the
 // transaction ends. It may or may not see writes that are made after its creation.
 type Iter struct {
-	t       *Txn
-	table   byte
-	it      *badger.Iterator
-	prefix  []byte   // with the table's byte
-	own     []string // names of buffered rows under the prefix, sorted
-	next    int
-	current []byte
-	value   []byte // of a buffered row; nil: the current row is badger's
-	ok      bool
+	t            *Txn
+	table        byte
+	it           *badger.Iterator
+	prefix       []byte   // with the table's byte
+	buffered     []string // names of buffered rows under the prefix, sorted
+	nextBuffered int
+	current      []byte
+	value        []byte // of a buffered row; nil: the current row is badger's
+	ok           bool
 
-	allVersions bool   // it also returns old versions and tombstones, and gaps are used; own is empty
+	allVersions bool   // it also returns old versions and tombstones, and gaps are used; buffered is empty
 	passed      []byte // with allVersions: the smallest key after the one that it has last left
 }
 
@@ -30,21 +30,21 @@ func (t *Txn) iter(table byte, prefix []byte) *Iter {
 	return t.iterWith(table, prefix, badger.IteratorOptions{AllVersions: t.writes == nil})
 }
 
-// iterWith returns an iterator that merges badger's rows with those that badger lacks so far: the writes of t, and
-// those of the last commit (t.behind), which is stored in the background.
+// iterWith returns an iterator over the rows of a table that have a prefix. It also sees the rows that badger lacks so
+// far. Those are the writes of t, and the writes of the last commit while it is being stored in the background.
 func (t *Txn) iterWith(table byte, prefix []byte, opts badger.IteratorOptions) *Iter {
 	full := append([]byte{table}, prefix...)
-	own := t.names(string(full))
+	buffered := t.names(string(full))
 	if t.writes == nil {
 		// A view waits for that commit instead, because its shortcuts (gaps and SinceTs) know only badger's rows.
-		t.Fail(t.behind.wait())
-	} else if t.behind != nil {
-		own = append(own, t.behind.names(string(full))...)
+		t.Fail(t.lastWrite.wait())
+	} else if t.lastWrite != nil {
+		buffered = append(buffered, t.lastWrite.names(string(full))...)
 	}
-	slices.Sort(own)
+	slices.Sort(buffered)
 	opts.Prefix = full
 	return &Iter{
-		t: t, table: table, prefix: full, it: t.b.NewIterator(opts), own: slices.Compact(own),
+		t: t, table: table, prefix: full, it: t.b.NewIterator(opts), buffered: slices.Compact(buffered),
 		allVersions: opts.AllVersions,
 	}
 }
@@ -97,9 +97,9 @@ func (i *Iter) Seek(key []byte) bool {
 	} else {
 		i.it.Seek(full)
 	}
-	// Seek in the buffered writes too. settle then picks the smaller of the two rows.
-	i.next, _ = slices.BinarySearch(i.own, string(full))
-	return i.settle()
+	// Seek in the buffered writes too. chooseRow then picks the smaller of the two rows.
+	i.nextBuffered, _ = slices.BinarySearch(i.buffered, string(full))
+	return i.chooseRow()
 }
 
 // Next moves to the next row and reports whether there is one.
@@ -109,7 +109,7 @@ func (i *Iter) Next() bool {
 	}
 	switch {
 	case i.value != nil: // the current row is a buffered one
-		i.next++
+		i.nextBuffered++
 	case i.allVersions:
 		// In a view, badger also returns old versions and deleted rows, so skip both.
 		i.passVersions()
@@ -117,15 +117,15 @@ func (i *Iter) Next() bool {
 	default:
 		i.it.Next()
 	}
-	return i.settle()
+	return i.chooseRow()
 }
 
-// settle chooses the smaller of badger's row and the buffered row. A buffered row hides one of badger with the same
+// chooseRow chooses the smaller of badger's row and the buffered row. A buffered row hides one of badger with the same
 // key. It reports whether there is a row. i.value stays nil if the row is badger's.
-func (i *Iter) settle() bool {
+func (i *Iter) chooseRow() bool {
 	for i.t.intact() {
 		badgerHasRow := i.it.ValidForPrefix(i.prefix)
-		if i.next == len(i.own) { // no buffered rows are left
+		if i.nextBuffered == len(i.buffered) { // no buffered rows are left
 			i.ok = badgerHasRow
 			i.value = nil
 			if badgerHasRow {
@@ -133,7 +133,7 @@ func (i *Iter) settle() bool {
 			}
 			return i.ok
 		}
-		buffered := i.own[i.next]
+		buffered := i.buffered[i.nextBuffered]
 		if badgerHasRow {
 			cmp := strings.Compare(buffered, string(i.it.Item().Key()))
 			if cmp > 0 { // badger's row comes first
@@ -152,7 +152,7 @@ func (i *Iter) settle() bool {
 			i.current = []byte(buffered)
 			return true
 		}
-		i.next++ // the buffered write is a deletion
+		i.nextBuffered++ // the buffered write is a deletion
 	}
 	i.ok = false
 	return false

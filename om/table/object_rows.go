@@ -202,7 +202,7 @@ func (k KeyTable) put(t *Txn, row []byte, info *ompb.KeyInfo, b body) {
 	h := &t.pieces[0]
 	rest := &t.pieces[1]
 	// h gets the fields that listings decode, and rest gets all others.
-	divide(info, h, rest)
+	splitFields(info, h, rest)
 	// The blocks and parts are in body rows, and are not stored twice.
 	if b.chunks > 0 {
 		rest.Blocks = nil
@@ -216,9 +216,9 @@ func (k KeyTable) put(t *Txn, row []byte, info *ompb.KeyInfo, b body) {
 	t.put(k.rows.key(row), v)
 }
 
-// divide sets head to the fields that listings decode, and rest to all others that are stored. So a new field is stored
-// by default.
-func divide(info, head, rest *ompb.KeyInfo) {
+// splitFields sets head to the fields that listings decode, and rest to all others that are stored. So a new field is
+// stored by default.
+func splitFields(info, head, rest *ompb.KeyInfo) {
 	shallowCopy(rest, info)
 	// These two follow from the row key and the table.
 	rest.Key = ""

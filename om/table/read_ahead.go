@@ -10,7 +10,7 @@ import "maps"
 // looks at its own writes first. A row that could not be read is not handed over, so t meets the error itself.
 func (t *Txn) ReadAhead(read func(view *Txn)) (wait func()) {
 	view := &Txn{
-		db: t.db, index: t.index, b: t.db.b.NewTransactionAt(t.index, false), behind: t.behind,
+		db: t.db, index: t.index, b: t.db.b.NewTransactionAt(t.index, false), lastWrite: t.lastWrite,
 		reads: make(map[string][]byte, usualReadAhead), done: true,
 	}
 	done := make(chan struct{})

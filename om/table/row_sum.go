@@ -41,11 +41,11 @@ func (t *Txn) StateSum() Sum {
 // maxRecentResults limits the memory of DB.results.
 const maxRecentResults = 10_000
 
-// sumAfterWrites returns the Sum of the rows that the commit of t will leave.
+// sumAfterWrites returns the Sum of all rows after the commit of t. For each written row, it subtracts the hash of the
+// old value, and adds that of the new one.
 //
-// A request has usually read the rows that it changes, so their old values are in memory. The common exception is the
-// result of an earlier request, which is deleted unread soon after it was written. So DB.results remembers the Sums of
-// such rows.
+// The old value is usually in memory, because the request has read it. Rows of the table Results are the exception:
+// they are soon deleted without being read. So DB.results caches their hashes.
 func (t *Txn) sumAfterWrites() Sum {
 	sum := t.db.sum
 	results := t.db.results

@@ -13,7 +13,7 @@ import (
 func (t *Txn) StoredRows(prefix, from []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
 		// The last commit may still be on its way into badger. Fail ignores a nil error.
-		t.Fail(t.behind.wait())
+		t.Fail(t.lastWrite.wait())
 		it := t.b.NewIterator(badger.IteratorOptions{Prefix: prefix})
 		defer it.Close()
 		var value []byte
@@ -30,7 +30,7 @@ func (t *Txn) StoredRows(prefix, from []byte) iter.Seq2[[]byte, []byte] {
 
 // StoredRow returns the value of one such row, nil if it does not exist.
 func (t *Txn) StoredRow(key []byte) []byte {
-	t.Fail(t.behind.wait())
+	t.Fail(t.lastWrite.wait())
 	value, _ := t.load(key)
 	return value
 }

@@ -24,11 +24,11 @@ var appliedRowKey = []byte{'M'}
 // fails. A storage error must always stop the om, so the state machine does not have to handle
 // it.
 type Txn struct {
-	db     *DB
-	b      *badger.Txn
-	index  uint64
-	buffer               // its maps are nil in a view
-	behind *pendingWrite // the commit at index, if badger did not have all its rows when the transaction began
+	db        *DB
+	b         *badger.Txn
+	index     uint64
+	buffer                  // its maps are nil in a view
+	lastWrite *pendingWrite // the commit at index, if badger did not have all its rows when the transaction began
 	// reads has the rows that Update has read from badger, because the requests of a batch often read the same ones.
 	// nil value: no such row. Body rows are left out, because they are large and read only once.
 	reads   map[string][]byte
@@ -148,7 +148,7 @@ func (t *Txn) Commit(index, term uint64) error {
 	t.writeDecoded()
 	sum := t.sumAfterWrites()
 	// badger must have all rows of the previous commit before it gets the next one.
-	t.Fail(t.behind.wait())
+	t.Fail(t.lastWrite.wait())
 	if t.err != nil {
 		// sumAfterWrites has cached the Sums of rows that now will not be written.
 		clear(t.db.results)
@@ -207,8 +207,8 @@ func (t *Txn) get(key []byte, f func(value []byte) error) bool {
 
 // unstored returns a row that this transaction or the pending write has changed. value is nil if it was deleted.
 func (t *Txn) unstored(key string) (value []byte, ok bool) {
-	if value, ok = t.writes[key]; !ok && t.behind != nil {
-		value, ok = t.behind.writes[key]
+	if value, ok = t.writes[key]; !ok && t.lastWrite != nil {
+		value, ok = t.lastWrite.writes[key]
 	}
 	return value, ok
 }

@@ -98,7 +98,7 @@ func (db *DB) verifyRows() error {
 	// file without reading the rows.
 	_, err := os.Stat(filepath.Join(db.dir, noteName))
 	canWait := db.unverified && err == nil
-	if db.ro || canWait {
+	if db.readOnly || canWait {
 		return nil
 	}
 	t := db.View()

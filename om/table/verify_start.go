@@ -28,7 +28,7 @@ func (db *DB) VerifyStart() error {
 	db.mu.Lock()
 	applied := db.applied
 	durable := db.durable
-	write := db.behind
+	write := db.lastWrite
 	db.mu.Unlock()
 	if err := write.wait(); err != nil {
 		return err
@@ -93,9 +93,11 @@ func (db *DB) verifyLogs(index uint64) error {
 // inTransaction is the flag of the records that badger's replay ignores until a record without it ends the transaction.
 const inTransaction = 1 << 6
 
-// lastCommit returns the highest raft index whose transaction ends before the first invalid record of a memtable's
-// log. A record consists of two bytes of flags; the length of the key, that of the value and an expiry as varints; the
-// key with its version; the value; and the CRC32C of all these.
+// lastCommit returns the raft index of the last complete commit in a memtable's log. It reads up to the first invalid
+// record.
+//
+// A record has two bytes of flags, three varints (key length, value length, expiry), the key with its version, the
+// value, and a CRC32C of all these.
 func lastCommit(log []byte) (index uint64) {
 	const flagsSize, versionSize, crcSize = 2, 8, 4
 	var pending uint64 // the raft index of the last applied row, whose transaction may not have ended

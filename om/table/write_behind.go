@@ -39,11 +39,11 @@ func (db *DB) awaitWrite() error { return db.pending().wait() }
 func (db *DB) pending() *pendingWrite {
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	return db.behind
+	return db.lastWrite
 }
 
 // publish makes rows the state at p, and begins to write them. The write before must have succeeded. If this one fails,
-// it stays in db.behind, so that every later Commit and Barrier returns its error.
+// it stays in db.lastWrite, so that every later Commit and Barrier returns its error.
 func (db *DB) publish(rows buffer, p position) {
 	w := &pendingWrite{buffer: rows, done: make(chan struct{})}
 	db.hot.commit(rows.writes, p.index)
@@ -51,7 +51,7 @@ func (db *DB) publish(rows buffer, p position) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
 	db.applied = p
-	db.behind = w
+	db.lastWrite = w
 	go func() {
 		defer close(w.done)
 		if err := db.store(db.b, rows.writes, p.index); err != nil {
@@ -60,7 +60,7 @@ func (db *DB) publish(rows buffer, p position) {
 		}
 		db.mu.Lock()
 		defer db.mu.Unlock()
-		db.behind = nil
+		db.lastWrite = nil
 	}()
 }
 

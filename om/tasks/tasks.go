@@ -42,10 +42,10 @@ type Task struct {
 	// Oldest returns for how long the oldest item has been due. If it is nil, that is the age of the unfinished run.
 	Oldest func() time.Duration
 
-	term  uint64 // of the last run
-	last  time.Time
-	next  time.Time
-	since atomic.Int64 // the beginning of the unfinished run, in Unix nanoseconds; 0: there is none
+	term        uint64 // of the last run
+	batchBegan  time.Time
+	nextBatchAt time.Time
+	runBeganNs  atomic.Int64 // the beginning of the unfinished run, in Unix nanoseconds; 0: there is none
 }
 
 // Runner runs tasks while this om leads.
@@ -93,7 +93,7 @@ func (r *Runner) round(ctx context.Context, lane []*Task) (more bool) {
 		term, leads := r.leading()
 		if !leads {
 			// Only a leader has an unfinished run that could become late.
-			t.since.Store(0)
+			t.runBeganNs.Store(0)
 		} else if t.isDue(term) {
 			t.term = term
 			more = r.batch(ctx, t) || more
@@ -104,10 +104,10 @@ func (r *Runner) round(ctx context.Context, lane []*Task) (more bool) {
 
 // isDue reports whether the task should run now. Each task runs at the beginning of a leader's term.
 func (t *Task) isDue(term uint64) bool {
-	if term != t.term || !time.Now().Before(t.next) {
+	if term != t.term || !time.Now().Before(t.nextBatchAt) {
 		return true
 	}
-	return t.Due != nil && t.Due(t.last)
+	return t.Due != nil && t.Due(t.batchBegan)
 }
 
 // batch runs one batch of a task, schedules the next one, and reports whether that should follow at once.
@@ -117,27 +117,28 @@ func (r *Runner) batch(ctx context.Context, t *Task) bool {
 		ctx, cancel = context.WithTimeout(ctx, batchTimeout)
 		defer cancel()
 	}
-	t.last = time.Now()
-	// t.since is when the unfinished run began, from which the backlog is measured. Only a run's first batch sets it.
-	t.since.CompareAndSwap(0, t.last.UnixNano())
+	t.batchBegan = time.Now()
+	// t.runBeganNs is when the unfinished run began, from which the backlog is measured. Only a run's first batch sets
+	// it.
+	t.runBeganNs.CompareAndSwap(0, t.batchBegan.UnixNano())
 	more, err := t.Batch(ctx)
 	switch {
 	case errors.Is(err, ozerr.NotLeader), errors.Is(err, ErrNotYet): // due again at the next tick, but not late
-		t.next = t.last
-		t.since.Store(0)
+		t.nextBatchAt = t.batchBegan
+		t.runBeganNs.Store(0)
 	case err != nil:
 		// Retry after ten times the duration of the batch, so that a long batch that keeps failing does not take all of
 		// om's time. Wait at least retryAfter, but no longer than the task's interval.
-		t.next = t.last.Add(min(t.Every, max(retryAfter, 10*time.Since(t.last))))
+		t.nextBatchAt = t.batchBegan.Add(min(t.Every, max(retryAfter, 10*time.Since(t.batchBegan))))
 		if !errors.Is(ctx.Err(), context.Canceled) {
 			r.log.Warn().Err(err).Str("task", t.Name).Msg("background task failed, will retry")
 		}
 	case more:
-		t.next = t.last
+		t.nextBatchAt = t.batchBegan
 		return true
 	default:
-		t.next = t.last.Add(t.Every)
-		t.since.Store(0)
+		t.nextBatchAt = t.batchBegan.Add(t.Every)
+		t.runBeganNs.Store(0)
 	}
 	return false
 }
@@ -148,7 +149,7 @@ func (r *Runner) backlog(t *Task) (age time.Duration) {
 	if _, leads := r.leading(); !leads {
 		return 0
 	}
-	if since := t.since.Load(); since != 0 {
+	if since := t.runBeganNs.Load(); since != 0 {
 		age = time.Since(time.Unix(0, since))
 	}
 	if t.Oldest != nil {

@@ -63,25 +63,25 @@ type Clock struct {
 	cfg  Config
 	view atomic.Pointer[view]
 
-	mu       sync.Mutex
-	others   map[string]*other
-	answered bool          // a peer has answered, or there is none
-	settled  time.Duration // when the startup time is over
-	jumped   time.Duration // when the clocks left view.steady; negative: they have not
-	checked  time.Duration // when Check was called last
-	resumed  bool          // Passed was called
+	mu         sync.Mutex
+	others     map[string]*other
+	answered   bool          // a peer has answered, or there is none
+	startupEnd time.Duration // when the startup time is over
+	jumpSeenAt time.Duration // when the clocks left view.lastAgreed; negative: they have not
+	checkedAt  time.Duration // when Check was called last
+	resumed    bool          // Passed was called
 }
 
 // view holds the input of Now. It is never changed, only replaced.
 type view struct {
-	others   []int64 // origins of the other clocks, sorted
-	past     int64   // origin of the earliest possible time according to the log; certain: no limit
-	steady   int64   // origin of the time that the clocks agreed on before an unexplained jump
-	starting bool    // not all clocks have been heard yet
-	blind    bool    // no peer has answered yet
+	others        []int64 // origins of the other clocks, sorted
+	earliestByLog int64   // origin of the earliest possible time according to the log; certain: no limit
+	lastAgreed    int64   // origin of the time that the clocks agreed on before an unexplained jump
+	starting      bool    // not all clocks have been heard yet
+	awaitsPeer    bool    // no peer has answered yet
 }
 
-// certain is the value of view.past when the clock is confirmed.
+// certain is the value of view.earliestByLog when the clock is confirmed.
 const certain = math.MaxInt64
 
 type other struct {
@@ -99,17 +99,17 @@ func New(cfg Config) *Clock {
 		start := time.Now()
 		cfg.Elapsed = func() time.Duration { return time.Since(start) }
 	}
-	// A negative jumped means that no jump is being watched.
-	c := &Clock{cfg: cfg, others: map[string]*other{}, settled: startup, jumped: -1}
-	own, _ := c.own()
+	// A negative jumpSeenAt means that no jump is being watched.
+	c := &Clock{cfg: cfg, others: map[string]*other{}, startupEnd: startup, jumpSeenAt: -1}
+	own, _ := c.ownOrigin()
 	// Until Passed is called, the log sets no limit on the earliest time. With peers, nothing expires until one
 	// answers.
-	c.view.Store(&view{past: certain, steady: own, starting: true, blind: cfg.Peers})
+	c.view.Store(&view{earliestByLog: certain, lastAgreed: own, starting: true, awaitsPeer: cfg.Peers})
 	return c
 }
 
-// own returns the origin of the machine's clock, and the monotonic time.
-func (c *Clock) own() (origin int64, elapsed time.Duration) {
+// ownOrigin returns the origin of the machine's clock, and the monotonic time.
+func (c *Clock) ownOrigin() (origin int64, elapsed time.Duration) {
 	elapsed = c.cfg.Elapsed()
 	return c.cfg.Wall().UnixNano() - int64(elapsed), elapsed
 }
@@ -118,7 +118,7 @@ func (c *Clock) own() (origin int64, elapsed time.Duration) {
 // what each clock showed when the monotonic clock was at zero. At the end, it adds the monotonic time again.
 func (c *Clock) Now() Reading {
 	v := c.view.Load()
-	own, elapsed := c.own()
+	own, elapsed := c.ownOrigin()
 	// An even number of clocks has two medians.
 	low, high := median(v.others, own)
 	date := own
@@ -128,10 +128,10 @@ func (c *Clock) Now() Reading {
 	if v.starting && len(v.others) > 0 { // not all clocks have been heard, so even the slowest may be right
 		low = min(low, v.others[0])
 	}
-	// The interval also covers the time without an unexplained jump (v.steady), and the time that follows from the log
-	// while the clock is not confirmed after a start (v.past).
-	earliest := min(date, low, v.steady, v.past)
-	latest := max(date, high, v.steady)
+	// The interval also covers the time without an unexplained jump (v.lastAgreed), and the time that follows from the
+	// log while the clock is not confirmed after a start (v.earliestByLog).
+	earliest := min(date, low, v.lastAgreed, v.earliestByLog)
+	latest := max(date, high, v.lastAgreed)
 	// Differences of up to MaxOffset are ignored.
 	if !c.differ(earliest, date) {
 		earliest = date
@@ -141,7 +141,7 @@ func (c *Clock) Now() Reading {
 	}
 	at := func(origin int64) time.Time { return time.Unix(0, origin+int64(elapsed)) }
 	r := Reading{Date: at(date), Earliest: at(earliest), Latest: at(latest)}
-	if v.blind { // nothing may expire before the clock has been compared with a peer's
+	if v.awaitsPeer { // nothing may expire before the clock has been compared with a peer's
 		r.Earliest = time.Unix(0, 0)
 	}
 	return r
@@ -151,7 +151,7 @@ func (c *Clock) Now() Reading {
 // is none. After a start, Reading.Earliest continues from that time until the machine's clock is confirmed. The first
 // call must come before anything is deleted. Later calls can only move that limit forward.
 func (c *Clock) Passed(unixNano int64) {
-	own, elapsed := c.own()
+	own, elapsed := c.ownOrigin()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	v := *c.view.Load()
@@ -162,10 +162,10 @@ func (c *Clock) Passed(unixNano int64) {
 	switch {
 	case unixNano == 0,
 		first && own-past <= int64(c.cfg.MaxOffset), // the clock is hardly later, and needs no confirmation
-		!first && past <= v.past:                    // that time is known to be over already
+		!first && past <= v.earliestByLog:           // that time is known to be over already
 		return
 	}
-	v.past = past
+	v.earliestByLog = past
 	c.view.Store(&v)
 }
 
@@ -188,7 +188,7 @@ func (c *Clock) Alone() bool {
 	}
 	c.answered = true
 	// The startup time begins anew, in which the other clocks are heard and any time that they agree on is accepted.
-	c.settled = c.cfg.Elapsed() + startup
+	c.startupEnd = c.cfg.Elapsed() + startup
 	return true
 }
 
@@ -238,11 +238,14 @@ func (c *Clock) Offset(id string) time.Duration {
 // Check compares the clocks, publishes the result for Now, and returns what is wrong. It must be called about once a
 // second. All clocks are compared as origins: what they showed when the monotonic clock was at zero.
 func (c *Clock) Check() Status {
-	own, elapsed := c.own()
+	own, elapsed := c.ownOrigin()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	old := c.view.Load()
-	v := &view{past: old.past, steady: old.steady, starting: elapsed < c.settled, blind: c.cfg.Peers && !c.answered}
+	v := &view{
+		earliestByLog: old.earliestByLog, lastAgreed: old.lastAgreed,
+		starting: elapsed < c.startupEnd, awaitsPeer: c.cfg.Peers && !c.answered,
+	}
 	for id, o := range c.others {
 		if elapsed-o.heard > expiry {
 			delete(c.others, id)
@@ -253,36 +256,38 @@ func (c *Clock) Check() Status {
 	}
 	slices.Sort(v.others)
 	low, high := median(v.others, own)
-	// v.steady is what the clocks have agreed on so far. If the median has moved away from it, they have jumped
+	// v.lastAgreed is what the clocks have agreed on so far. If the median has moved away from it, they have jumped
 	// together, which is accepted only after a wait.
-	agreed := clamp(v.steady, low, high)
-	if c.accept(time.Duration(agreed-v.steady), elapsed, v.starting && len(v.others) > 0) {
-		v.steady = agreed
+	agreed := clamp(v.lastAgreed, low, high)
+	if c.acceptJump(time.Duration(agreed-v.lastAgreed), elapsed, v.starting && len(v.others) > 0) {
+		v.lastAgreed = agreed
 	}
 	date := clamp(own, low, high)
 	// After a start, the earliest possible time lags behind the date until the date is confirmed.
-	v.past = c.confirm(v.past, date, elapsed)
+	v.earliestByLog = c.confirm(v.earliestByLog, date, elapsed)
 	c.view.Store(v)
-	s := Status{Others: len(v.others), Blind: v.blind}
-	if v.past != certain {
-		s.Gap = time.Duration(date - v.past)
+	s := Status{Others: len(v.others), Blind: v.awaitsPeer}
+	if v.earliestByLog != certain {
+		s.Gap = time.Duration(date - v.earliestByLog)
 	}
 	if c.differ(own, date) {
 		s.Offset = time.Duration(own - date)
 	}
-	if c.differ(agreed, v.steady) {
-		s.Jump = time.Duration(agreed - v.steady)
+	if c.differ(agreed, v.lastAgreed) {
+		s.Jump = time.Duration(agreed - v.lastAgreed)
 	}
 	return s
 }
 
-// confirm advances past, the limit on the earliest possible time after a start, and returns certain once the date can
-// be trusted. A clock on another machine confirms the date at once, or stops the limit by contradicting it. Without
-// such a clock, the limit gains catchUp hours in each hour until it reaches the date.
+// confirm returns the new value of past, or certain once the date can be trusted. After a start, the machine's clock
+// may be ahead. So the earliest possible time, past, continues from the last change in the log.
+//
+// A clock on another machine confirms the date at once, or stops past by contradicting the date. Without such a clock,
+// past gains catchUp hours in each hour until it reaches the date.
 func (c *Clock) confirm(past, date int64, elapsed time.Duration) int64 {
 	// Only the time since the last check counts, and none of the quiet period after the start.
-	step := catchUp * max(0, elapsed-max(c.checked, quiet))
-	c.checked = elapsed
+	step := catchUp * max(0, elapsed-max(c.checkedAt, quiet))
+	c.checkedAt = elapsed
 	if past == certain {
 		return certain
 	}
@@ -302,26 +307,26 @@ func (c *Clock) confirm(past, date int64, elapsed time.Duration) int64 {
 	return past
 }
 
-// accept reports whether a jump of all clocks may be taken for the true time. elapsed is the monotonic time. A jump
+// acceptJump reports whether a jump of all clocks may be taken for the true time. elapsed is the monotonic time. A jump
 // forward is accepted when it has lasted for as long as it is large, so that nothing expires early. A jump back waits
 // for at most backwardWait.
-func (c *Clock) accept(jump, elapsed time.Duration, starting bool) bool {
-	// c.jumped is when the pending jump was first seen, or -1 if none is pending.
+func (c *Clock) acceptJump(jump, elapsed time.Duration, starting bool) bool {
+	// c.jumpSeenAt is when the pending jump was first seen, or -1 if none is pending.
 	if starting || jump.Abs() <= c.cfg.MaxOffset {
-		c.jumped = -1
+		c.jumpSeenAt = -1
 		return true
 	}
-	if c.jumped < 0 {
-		c.jumped = elapsed
+	if c.jumpSeenAt < 0 {
+		c.jumpSeenAt = elapsed
 	}
 	wait := jump
 	if jump < 0 {
 		wait = min(-jump, backwardWait)
 	}
-	if elapsed-c.jumped < wait {
+	if elapsed-c.jumpSeenAt < wait {
 		return false
 	}
-	c.jumped = -1
+	c.jumpSeenAt = -1
 	return true
 }
 

@@ -72,10 +72,12 @@ func (p *planner) regainsID(past *ompb.KeyInfo) bool {
 	return p.WithID(id) == nil || p.isImpersonated(past)
 }
 
-// removalReplaces reports whether the step for the current version can be left out, because removing the copies from
-// another store uncovers the right version anyway. That is preferred only if the newest copy is dated in the future: a
-// new version would have to be ordered above that date, and would hide copies that arrive later.
-func (p *planner) removalReplaces(step *ompb.UndoStep) bool {
+// removingCopiesSuffices reports whether the step for the current version can be left out. An exact undo removes copies
+// from another store, and that alone may uncover the right version.
+//
+// The undo relies on this only if the newest copy is dated in the future. The step would then add a version above that
+// date, and so hide copies that arrive later.
+func (p *planner) removingCopiesSuffices(step *ompb.UndoStep) bool {
 	if len(p.stored.copies) == 0 || p.TargetKeepsVersions() {
 		return false
 	}

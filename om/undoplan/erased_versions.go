@@ -43,15 +43,14 @@ func (p *planner) putBackErased(current *ompb.UndoStep, from Cursor) iter.Seq2[C
 
 // putsBack reports whether the step for the current version also returns that version itself, with its order and id.
 func (p *planner) putsBack(current *ompb.UndoStep) bool {
-	if p.isImpersonated(current.Version) || p.removalReplaces(current) {
+	if p.isImpersonated(current.Version) || p.removingCopiesSuffices(current) {
 		return false
 	}
 	return !p.regainsID(current.Version)
 }
 
-// fallback returns the step to try if the step for the current version fails, because a client has written the key
-// meanwhile. If that version was erased, it then still returns, as a noncurrent one. The result is nil if no such step
-// is needed.
+// fallback returns a substitute for the step current, or nil if none is needed. That step fails if a client has written
+// the key meanwhile. The substitute then still puts the erased version back, as a noncurrent one.
 func (p *planner) fallback(current *ompb.UndoStep) *ompb.KeyToRestore {
 	for _, end := range slices.Backward(p.Removed) {
 		period := p.Period(end)
@@ -162,9 +161,9 @@ func (p *planner) wouldSurface(v *ompb.KeyInfo) bool {
 	return p.ceiling != nil && p.ceiling.older(orderOf(v))
 }
 
-// holdBackSuperseded keeps erased versions away that would become current, in a key whose current version the undo
-// leaves alone. For example, if v1 was erased in the period and v2 afterwards, the outdated v1 must not return without
-// v2. The function sets p.ceiling, above which no version returns.
+// holdBackSuperseded keeps an outdated version from becoming current. It applies to a key whose current version the
+// undo leaves alone. For example, v1 was erased in the undo's period, and v2 afterwards. Then v1 must not return
+// without v2. The function sets p.ceiling, above which no version returns.
 func (p *planner) holdBackSuperseded() {
 	if p.Purpose != BringBack && p.Purpose != MakeExact {
 		return

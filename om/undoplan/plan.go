@@ -93,7 +93,7 @@ func Plan(u Undo, key Key, from Cursor) Decision {
 		p.holdBackSuperseded()
 	}
 	steps := p.steps(current, from)
-	if warning := p.leavesOut(current); warning != "" { // the key is a work file, which must not come back
+	if warning := p.workFileWarning(current); warning != "" { // the key is a work file, which must not come back
 		p.warn(warning)
 		current = nil
 		steps = onlyDeletions(p.steps(nil, from))
@@ -112,7 +112,7 @@ func (p *planner) steps(current *ompb.UndoStep, from Cursor) iter.Seq2[Cursor, *
 		hasFurtherSteps := mayHaveMore && p.DeletedID == 0 // a deleted bucket gives only current versions
 		// With any other cursor than the zero one, an earlier page had the step for the current version.
 		beginsWithCurrent := from == (Cursor{}) && current != nil
-		if beginsWithCurrent && !p.removalReplaces(current) {
+		if beginsWithCurrent && !p.removingCopiesSuffices(current) {
 			if hasFurtherSteps {
 				// If a client's write makes the step fail, an erased version still returns as a noncurrent one.
 				current.Otherwise = p.fallback(current)

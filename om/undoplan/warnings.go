@@ -27,7 +27,7 @@ func (p *planner) addWarnings(current *ompb.UndoStep) {
 	}
 	// An undo for one user leaves out what lifecycle rules have deleted, although that user may have caused it.
 	skipsExpirations := !p.selects(ompb.LifecycleActor) && p.DeletedID == 0
-	if skipsExpirations && p.hasExpired() {
+	if skipsExpirations && p.lostObjectToLifecycle() {
 		p.warn(undowarning.Expired)
 	}
 	// An undo reverts neither tags nor ACLs, so it warns if they have changed ("relabelled").
@@ -48,7 +48,7 @@ func (p *planner) warnOfOtherUsers() {
 	case p.DeletedID == 0 && p.wasChangedSince(p.At):
 		// What the user has removed stays away, because somebody else has changed the key afterwards.
 		p.warn(undowarning.ChangedSince)
-	case p.isShared():
+	case p.wasChangedByBoth():
 		// Both have changed the key, and it returns only to the other user's change.
 		p.warn(undowarning.Shared)
 	case exactUntilNow && p.wasLastChangedByOther():
@@ -75,8 +75,8 @@ func IsPublicACL(acl *ompb.ACL) bool {
 	return false
 }
 
-// restoresUncovered reports whether a step restores an erased version that was current only because
-// Undo.By had erased its delete marker. A wipe that begins with the markers leaves such versions.
+// restoresUncovered reports whether a step restores an object that had been deleted before a wipe. That happens if
+// Undo.By has first erased the delete marker, which made the object current, and has then erased the object too.
 func (p *planner) restoresUncovered(step *ompb.UndoStep) bool {
 	// A step without a RemovedIndex restores no past version.
 	if step.Restore.RemovedIndex == 0 || p.By == "" {
@@ -113,8 +113,9 @@ func (p *planner) wasLastChangedByOther() bool {
 	return false
 }
 
-// wasChangedSince reports whether an object that Undo.By has removed stays away, because another user has changed the
-// key afterwards. It examines the user's first removal after a raft index.
+// wasChangedSince reports whether another user's change blocks the undo of a removal by Undo.By. For example, alice
+// deletes a key, and then bob writes it. An undo of alice's changes keeps bob's object, so the deleted one stays away.
+// The function examines the first removal by Undo.By after a raft index.
 func (p *planner) wasChangedSince(after uint64) bool {
 	var first event   // the earliest selected removal
 	var undos []event // the latest first
@@ -163,9 +164,9 @@ func (p *planner) isSelectedRemoval(e event) bool {
 	return !staysAway && !e.period.isUnfilledNewFile()
 }
 
-// isShared reports whether both Undo.By and another user have changed the key, which then keeps the other user's
-// change. An attacker can cause that with a second identity. The creation of a new key does not count.
-func (p *planner) isShared() bool {
+// wasChangedByBoth reports whether both Undo.By and another user have changed the key, which then keeps the other
+// user's change. An attacker can cause that with a second identity. The creation of a new key does not count.
+func (p *planner) wasChangedByBoth() bool {
 	ofUser := p.firstChange != 0
 	ofOther := false
 	for e := range p.events {
@@ -190,9 +191,10 @@ func (p *planner) isShared() bool {
 	return false
 }
 
-// hasExpired reports whether an undo for all users would restore an object that lifecycle rules have deleted. The
-// history cannot tell whether Undo.By caused the deletion with a rule, a tag or a new version.
-func (p *planner) hasExpired() bool {
+// lostObjectToLifecycle reports whether lifecycle rules have deleted an object that could be restored. To find out, it
+// plans an undo for all users. Undo.By may have caused the deletion with a rule, a tag or a new version, but the
+// history cannot tell.
+func (p *planner) lostObjectToLifecycle() bool {
 	byRules := func(end Position) bool { return p.Period(end).Removal.GetUser() == ompb.LifecycleActor }
 	if !slices.ContainsFunc(p.Removed, byRules) {
 		return false

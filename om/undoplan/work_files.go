@@ -95,10 +95,10 @@ func (p *planner) removedWorkFile(r *ompb.Removal, v *ompb.KeyInfo) (kind workFi
 	return kind, IsCleanup(r, v)
 }
 
-// leavesOut decides whether a step is dropped because it would bring back a work file, such as a lock. It returns the
-// warning for that, or "" if the step stays. step may be nil. A work file is left out even if it existed at the undo's
+// workFileWarning returns a warning if a step would bring back a work file, such as a lock. The caller then drops the
+// step. For any other step, and for nil, the result is "". A work file is left out even if it existed at the undo's
 // point in time, as restic's lock does during a prune.
-func (p *planner) leavesOut(step *ompb.UndoStep) undowarning.Kind {
+func (p *planner) workFileWarning(step *ompb.UndoStep) undowarning.Kind {
 	// The user has asked for work files, or the step restores no past version.
 	if p.WorkFiles || step.GetRestore().GetRemovedIndex() == 0 {
 		return ""

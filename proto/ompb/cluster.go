@@ -1,8 +1,7 @@
 package ompb
 
-// MainCluster returns the id of the cluster to which most of the oms belong that gave these responses to
-// GetGroup, and how many they are. It is "" if two clusters have the same number of oms, or if there is
-// no cluster yet. An om that does not answer counts for none, and its response may be nil.
+// MainCluster returns the most frequent cluster id in the oms' responses to GetGroup, and how many oms have it. The id
+// is "" after a tie, or if there is no cluster yet. The response of an om that has not answered may be nil.
 func MainCluster(responses []*GroupInfo) (id string, oms int) {
 	count := map[string]int{}
 	for _, a := range responses {

@@ -85,9 +85,9 @@ func (s Scheme) UsableSpace(free []uint64) (usable uint64) {
 	return usable
 }
 
-// ResolveScheme returns the erasure coding scheme for a bucket's setting, or the zero Scheme for replicas. The name ""
-// stands for fallback, the default of the cluster, unless the bucket has a single replica. For SchemeAuto, the function
-// auto chooses, but the default wins if it survives more failures.
+// ResolveScheme returns the erasure coding scheme for a bucket, or the zero Scheme for replicas. name is the bucket's
+// setting, and fallback is the default of the cluster. A bucket without a setting gets the default, unless it has a
+// single replica. For SchemeAuto, the function auto chooses, but the default wins if it survives more failures.
 func ResolveScheme(replication, name, fallback string, auto func() Scheme) Scheme {
 	if name == "" && replication != ReplicationOne {
 		name = fallback

@@ -13,8 +13,9 @@ type Ledger struct {
 	inSeries bool     // the latest change belongs to the last of those series
 }
 
-// Note takes the next change of the value into account. Consecutive changes by suspects form a series, and l.earlier is
-// a stack with the value from before each series that nobody has reverted.
+// Note records the next change of the value. Consecutive changes by suspects form a series. A new series pushes the
+// replaced value onto the stack l.earlier, and reverting the series pops it. For example, a suspect changes A to B and
+// then to C: the stack is [A]. When somebody restores A, it is empty again.
 func (l *Ledger) Note(before, after string, bySuspect bool) {
 	if bySuspect && !l.inSeries {
 		l.earlier = append(l.earlier, before)
