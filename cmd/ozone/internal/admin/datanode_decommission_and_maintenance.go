@@ -134,16 +134,20 @@ func runNodeChange(ctx context.Context, o nodeChange, names []string, now time.T
 // withoutRetired leaves decommissioned datanodes out of a maintenance, whose end would put them back into service. It
 // fails if a decommissioning is still under way, or if no datanode remains.
 func withoutRetired(chosen []client.NodeInfo) (rest []client.NodeInfo, _ error) {
-	for i, n := range chosen {
+	wouldCancel := func(n client.NodeInfo) error {
+		return ozerr.New(ozerr.InvalidArgument, "a maintenance would cancel the decommissioning of %s (%s): "+
+			`name only other datanodes, or run "ozone admin datanode recommission" first`, n.Host, n.ID)
+	}
+	for _, n := range chosen {
+		if n.OpState == opDecommissioning {
+			return nil, wouldCancel(n)
+		}
 		if n.OpState != opDecommissioned {
 			rest = append(rest, n)
 		}
-		// This is tested inside the loop, at the last datanode, because the message needs a datanode to name.
-		noneRemains := i == len(chosen)-1 && len(rest) == 0
-		if n.OpState == opDecommissioning || noneRemains {
-			return nil, ozerr.New(ozerr.InvalidArgument, "a maintenance would cancel the decommissioning of %s (%s): "+
-				`name only other datanodes, or run "ozone admin datanode recommission" first`, n.Host, n.ID)
-		}
+	}
+	if len(rest) == 0 && len(chosen) > 0 {
+		return nil, wouldCancel(chosen[len(chosen)-1])
 	}
 	return rest, nil
 }

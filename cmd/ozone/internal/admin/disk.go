@@ -117,13 +117,14 @@ func printDisks(out io.Writer, status client.ClusterStatus) error {
 	fmt.Fprintln(w, "FOLDER\tID\tSIZE\tUSED\tFREE\tMETADATA\tSTATE")
 	for _, d := range status.Disks {
 		space := "-\t-\t-"
-		journal := "-"
-		state := d.State + ": " + d.Reason
-		if hasNoFault := d.Reason == ""; hasNoFault {
+		state := d.State
+		if d.Reason != "" { // the disk has a fault
+			state += ": " + d.Reason
+		} else {
 			space = humanize.IBytes(d.CapacityBytes) + "\t" + humanize.IBytes(d.UsedBytes) + "\t" +
 				humanize.IBytes(d.FreeBytes)
-			state = d.State
 		}
+		journal := "-"
 		if d.Journal {
 			journal = "yes"
 		}

@@ -60,13 +60,15 @@ Older locks and those of other keys stay. Nothing is deleted. Disable the key fi
   ozone admin locks release app --dry-run
   ozone admin locks release --user alice --since 10:05`,
 		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, args []string) error {
-			// Without --yes, the first pass only counts. A second pass releases, after the confirmation.
-			o := client.ReleaseOptions{AccessKey: args[0], DryRun: dryRun || !yes}
 			if args[0] == "" {
 				return cli.Usagef("the name must not be empty")
-			} else if user {
-				o.AccessKey = ""
+			}
+			// Without --yes, the first pass only counts. A second pass releases, after the confirmation.
+			o := client.ReleaseOptions{DryRun: dryRun || !yes}
+			if user {
 				o.User = args[0]
+			} else {
+				o.AccessKey = args[0]
 			}
 			if err := setPeriod(&o, since, until); err != nil {
 				return err
@@ -81,9 +83,11 @@ Older locks and those of other keys stay. Nothing is deleted. Disable the key fi
 				return s.Printf(nothingToRelease + "Without --user, the name stands for an access key.\n")
 			case dryRun:
 				return s.Printf("These versions would be released.\n")
-			case !yes && !cli.AskYes(s):
-				return ozerr.New(ozerr.Canceled, "nothing was released: answer 'yes', or use -y")
-			case !yes:
+			}
+			if !yes {
+				if !cli.AskYes(s) {
+					return ozerr.New(ozerr.Canceled, "nothing was released: answer 'yes', or use -y")
+				}
 				o.DryRun = false
 				_, err = releaseEverywhere(ctx, io.Discard, c, o)
 			}

@@ -99,12 +99,13 @@ func printStopAnswer(out io.Writer, a client.StopAnswer) error {
 		}
 		return heading + "\n  " + strings.Join(lines, "\n  ") + "\n"
 	}
-	text := list("No, do not stop:", a.Servers) + list("Why:", a.Reasons)
-	if a.OK {
-		text = list("Yes, you may stop:", a.Servers) +
-			list("These are on the same machine, and are not included:", a.Neighbours)
+	if !a.OK {
+		_, err := io.WriteString(out, list("No, do not stop:", a.Servers)+list("Why:", a.Reasons))
+		return err
 	}
-	if a.OK && a.UsableBytes != nil {
+	text := list("Yes, you may stop:", a.Servers) +
+		list("These are on the same machine, and are not included:", a.Neighbours)
+	if a.UsableBytes != nil {
 		text += "Meanwhile, the other disks have space for " + humanize.IBytes(*a.UsableBytes) + " of objects.\n"
 	}
 	_, err := io.WriteString(out, text)

@@ -42,12 +42,14 @@ a WARNING should be repaired soon.
 			default:
 				err = cli.PrintJSON(s.Out, j)
 			}
-			faults := causedBy("", status.Problems) // the root causes, without their consequences
-			hasFailed := check && len(faults) > 0
-			if hasFailed && err == nil {
-				err = ozerr.New(ozerr.Unavailable, "%s", english.Plural(len(faults), "problem", ""))
+			if err != nil {
+				return err
 			}
-			return err
+			faults := causedBy("", status.Problems) // the root causes, without their consequences
+			if check && len(faults) > 0 {
+				return ozerr.New(ozerr.Unavailable, "%s", english.Plural(len(faults), "problem", ""))
+			}
+			return nil
 		}),
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")

@@ -15,9 +15,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 )
 
-// StoreConfig returns the configuration for calls to a store. host is the om in the command's URI, or "". A store on
-// this machine announces its address and its admin key, and StoreConfig adds both if the command calls that store, or
-// names no address at all. If several stores run, a line says which one is used.
+// StoreConfig returns the configuration for calls to a store. host is the om in the command's URI, or "".
+// A store on this machine announces its address and its admin key. If the command goes to such a store, both are added.
 func (s *Session) StoreConfig(host string) (*conf.Config, error) {
 	c, err := s.Config()
 	if err != nil {
@@ -35,35 +34,48 @@ func (s *Session) StoreConfig(host string) (*conf.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	// chosen is the running store at the address that the command would call, or -1.
-	chosen := slices.IndexFunc(stores, func(r discovery.Store) bool { return SameOM(r.OM, addresses[0]) })
-	if chosen < 0 && SameOM("localhost:9862", addresses[0]) {
-		// A server that has grown into a cluster may still have the default address in its settings.
-		chosen = slices.IndexFunc(stores, func(r discovery.Store) bool { return r.Cluster != nil })
-	}
 	isOnCommandLine := s.om != "" || host != ""
-	// If nobody has named an address, addresses[0] is only the default. A single running store is then used wherever it
-	// listens. Of several stores, only the one at the default address is.
-	if !isOnCommandLine && !c.IsSet(OMAddressKey) {
-		switch {
-		case len(stores) == 1:
-			// A store in Docker does not announce itself, but may listen at the default address.
-			if chosen < 0 && s.hasListener(addresses[0]) {
-				fmt.Fprintf(s.Err, "Using the store in %s. All that are running: %s, --om %s (perhaps in Docker)\n",
-					stores[0].Data, choices(stores), ForPeople(addresses[0]))
-			}
-			chosen = 0
-		case chosen < 0:
-			return nil, ozerr.New(ozerr.InvalidArgument, "several stores are running, choose one: %s", choices(stores))
-		default:
-			fmt.Fprintf(s.Err, "Using the store in %s. All that are running: %s\n",
-				stores[chosen].Data, choices(stores))
+	if !isOnCommandLine && !c.IsSet(OMAddressKey) { // addresses[0] is only the default
+		store, err := s.defaultStore(stores, addresses[0])
+		if err != nil {
+			return nil, err
 		}
+		return s.withRunningStore(c, store)
 	}
-	if chosen < 0 {
-		return c, nil
+	if i := indexOfStore(stores, addresses[0]); i >= 0 {
+		return s.withRunningStore(c, stores[i])
 	}
-	return s.withRunningStore(c, stores[chosen])
+	return c, nil
+}
+
+// defaultStore chooses a running store for a command that names no address. A single store is used wherever it listens.
+// Of several stores, only the one at the default address is. If the user could mean another, it prints its choice.
+func (s *Session) defaultStore(stores []discovery.Store, defaultAddress string) (discovery.Store, error) {
+	atDefault := indexOfStore(stores, defaultAddress)
+	if len(stores) == 1 {
+		// A store in Docker does not announce itself, but may listen at the default address.
+		if atDefault < 0 && s.hasListener(defaultAddress) {
+			fmt.Fprintf(s.Err, "Using the store in %s. All that are running: %s, --om %s (perhaps in Docker)\n",
+				stores[0].Data, choices(stores), ForPeople(defaultAddress))
+		}
+		return stores[0], nil
+	}
+	if atDefault < 0 {
+		return discovery.Store{}, ozerr.New(ozerr.InvalidArgument,
+			"several stores are running, choose one: %s", choices(stores))
+	}
+	fmt.Fprintf(s.Err, "Using the store in %s. All that are running: %s\n", stores[atDefault].Data, choices(stores))
+	return stores[atDefault], nil
+}
+
+// indexOfStore returns the index of the store whose om has this address, or -1.
+func indexOfStore(stores []discovery.Store, address string) int {
+	i := slices.IndexFunc(stores, func(r discovery.Store) bool { return SameOM(r.OM, address) })
+	if i < 0 && SameOM("localhost:9862", address) {
+		// A server that has grown into a cluster may still have the default address in its settings.
+		return slices.IndexFunc(stores, func(r discovery.Store) bool { return r.Cluster != nil })
+	}
+	return i
 }
 
 func (s *Session) hasListener(address string) bool { return s.Listens != nil && s.Listens(address) }

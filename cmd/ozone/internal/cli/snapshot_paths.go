@@ -49,16 +49,15 @@ func (c Cluster) CopyObject(ctx context.Context, src, dst client.KeyRef,
 	if sameBucket && src.Key == dst.Key { // such a copy would do nothing but reset the object's ACL
 		return client.Object{}, ozerr.New(ozerr.InvalidArgument, "%q cannot be copied onto itself", src.Key)
 	}
-	// f.Key turns a source such as .snapshot/monday/a into the key a at that point in time. Other keys stay as they
-	// are.
-	f, err := snapshotpath.Of(ctx, c.Client, src.BucketRef, src.Key)
-	if err == nil {
-		err = snapshotpath.CheckWrite(ctx, c.Client, dst.BucketRef, dst.Key)
-	}
+	snapshot, err := snapshotpath.Of(ctx, c.Client, src.BucketRef, src.Key)
 	if err != nil {
 		return client.Object{}, err
 	}
-	return c.Client.CopyObject(ctx, f.Key(src), dst, o)
+	if err := snapshotpath.CheckWrite(ctx, c.Client, dst.BucketRef, dst.Key); err != nil {
+		return client.Object{}, err
+	}
+	// Key turns .snapshot/monday/a into the key a at that point in time. It leaves ordinary keys as they are.
+	return c.Client.CopyObject(ctx, snapshot.Key(src), dst, o)
 }
 
 // PutObject stores an object, unless its key is in the past.

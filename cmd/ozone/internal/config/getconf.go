@@ -78,14 +78,15 @@ func printOMs(c *conf.Config, out io.Writer) error {
 // runGetconf prints the wanted settings, or all, with their sources. With --confKey (o.key), it prints one bare value.
 func runGetconf(o getconfOptions, settings []conf.Setting, wanted []string, out io.Writer) error {
 	if o.key != "" {
-		wanted = []string{o.key}
+		chosen, err := choose(settings, []string{o.key})
+		if err != nil {
+			return err
+		}
+		_, err = fmt.Fprintln(out, chosen[0].Value)
+		return err
 	}
 	chosen, err := choose(settings, wanted)
 	if err != nil {
-		return err
-	}
-	if o.key != "" {
-		_, err = fmt.Fprintln(out, chosen[0].Value)
 		return err
 	}
 	if o.only { // --set-only

@@ -190,27 +190,36 @@ func (f *files) keys(ctx context.Context, p location, prefix, delimiter string,
 	for more := true; more; {
 		page, err := f.store.ListObjects(ctx, p.BucketRef(),
 			client.ListOptions{Prefix: prefix, Delimiter: delimiter, After: after, Limit: cli.ListPage})
-		// A page has two sorted lists, which are merged by name.
-		objects := page.Objects
-		folders := page.CommonPrefixes
-		for err == nil && len(objects)+len(folders) > 0 {
-			folderIsNext := len(folders) > 0
-			if folderIsNext && len(objects) > 0 {
-				folderIsNext = folders[0] < objects[0].Key
-			}
-			if folderIsNext {
-				err = do(folders[0], nil)
-				folders = folders[1:]
-				continue
-			}
-			err = do(objects[0].Key, &objects[0])
-			objects = objects[1:]
-		}
 		if err != nil {
+			return err
+		}
+		if err := eachInOrder(page, do); err != nil {
 			return err
 		}
 		after = page.Next
 		more = page.Truncated
+	}
+	return nil
+}
+
+// eachInOrder merges the two sorted lists of a page, its objects and its common prefixes, and calls do for each name.
+func eachInOrder(page client.Listing, do func(string, *client.ObjectInfo) error) error {
+	folders := page.CommonPrefixes
+	for _, object := range page.Objects {
+		for len(folders) > 0 && folders[0] < object.Key {
+			if err := do(folders[0], nil); err != nil {
+				return err
+			}
+			folders = folders[1:]
+		}
+		if err := do(object.Key, &object); err != nil {
+			return err
+		}
+	}
+	for _, folder := range folders {
+		if err := do(folder, nil); err != nil {
+			return err
+		}
 	}
 	return nil
 }

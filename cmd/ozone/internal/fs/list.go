@@ -45,18 +45,21 @@ func (f *files) listFolder(ctx context.Context, folder file, given flags) error 
 		return asNotFound(folder.location, err)
 	}
 	if len(entries) > 0 && !given.has("R", "C") { // neither -R nor -C
-		err = f.session.Printf("Found %d items\n", len(entries))
+		if err := f.session.Printf("Found %d items\n", len(entries)); err != nil {
+			return err
+		}
 	}
 	for _, entry := range entries {
-		if err == nil {
-			err = f.show(entry, given)
+		if err := f.show(entry, given); err != nil {
+			return err
 		}
-		descends := entry.folder && given.has("R")
-		if err == nil && descends {
-			err = f.listFolder(ctx, entry, given)
+		if entry.folder && given.has("R") {
+			if err := f.listFolder(ctx, entry, given); err != nil {
+				return err
+			}
 		}
 	}
-	return err
+	return nil
 }
 
 // show prints a line of "hadoop fs -ls", or with -C only the path. Keys have neither a mode nor a group, so the mode

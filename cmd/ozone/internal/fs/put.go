@@ -30,15 +30,27 @@ func (f *files) makeFolder(ctx context.Context, p location, parents bool) error 
 	case !errors.Is(err, errNotFound):
 		return err
 	}
-	// Nothing is at p. Its parent is created, or else must be an existing folder.
-	if parents {
-		err = f.makeFolder(ctx, p.parent(), true)
-	} else if found, err = f.stat(ctx, p.parent()); err == nil && !found.folder {
-		err = pathError(p.parent(), errNoFolder)
-	}
-	if err != nil {
+	if err := f.ensureParent(ctx, p, parents); err != nil {
 		return err
 	}
+	return f.createFolder(ctx, p)
+}
+
+// ensureParent returns an error unless the folder above p exists. With create, it creates that folder if necessary.
+func (f *files) ensureParent(ctx context.Context, p location, create bool) error {
+	if create {
+		const withParents = true
+		return f.makeFolder(ctx, p.parent(), withParents)
+	}
+	found, err := f.stat(ctx, p.parent())
+	if err == nil && !found.folder {
+		return pathError(p.parent(), errNoFolder)
+	}
+	return err
+}
+
+// createFolder creates a volume, a bucket, or an empty key such as "dir/", depending on the depth of p.
+func (f *files) createFolder(ctx context.Context, p location) error {
 	switch {
 	case p.Bucket == "":
 		return f.store.CreateVolume(ctx, p.Volume, "")

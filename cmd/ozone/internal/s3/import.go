@@ -74,18 +74,12 @@ func newImportCommand(s *cli.Session) *cobra.Command {
 			}
 			// --from names either a zip file, whose content is then in zipped, or a store.
 			zipped, err := exportedFile(o.From.URL)
-			switch {
-			case err != nil:
+			if err != nil {
 				return err
-			case zipped != nil: // a file needs no keys
-			case o.From.AccessKey == "":
-				return cli.Usagef("missing option --access-key")
-			case o.From.SecretKey == "":
-				if o.From.SecretKey, err = readLine(s.In); err != nil {
+			}
+			if zipped == nil {
+				if err := completeSourceKeys(s, &o); err != nil {
 					return err
-				}
-				if o.From.SecretKey == "" {
-					return cli.Usagef("missing secret key: pass it on standard input, or with --secret-key")
 				}
 			}
 			if err := completeEndpoints(s, &o); err != nil {
@@ -122,6 +116,24 @@ func newImportCommand(s *cli.Session) *cobra.Command {
 		"`file` with lines of differences that may remain; a line that ends with * stands for many")
 	cli.PositiveFlag(f, &o.Threads, "threads", "t", 16, "transfers at a time")
 	return cmd
+}
+
+// completeSourceKeys makes sure that o has both keys for the other store. It reads a missing secret key from standard
+// input.
+func completeSourceKeys(s *cli.Session, o *s3import.Options) (err error) {
+	if o.From.AccessKey == "" {
+		return cli.Usagef("missing option --access-key")
+	}
+	if o.From.SecretKey != "" {
+		return nil
+	}
+	if o.From.SecretKey, err = readLine(s.In); err != nil {
+		return err
+	}
+	if o.From.SecretKey == "" {
+		return cli.Usagef("missing secret key: pass it on standard input, or with --secret-key")
+	}
+	return nil
 }
 
 // completeEndpoints adds what no flag gives: the keys for this store, and the certificate authorities.

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,8 +31,13 @@ with their ids. Otherwise it gets the current object of each key. docs/guides/re
 // NewReplicateCommand returns "ozone replicate".
 func NewReplicateCommand(s *cli.Session) *cobra.Command {
 	onTargets := func(use, short string, f func(context.Context, cli.Cluster, client.Target) error) *cobra.Command {
-		return &cobra.Command{Use: use, Short: short, Long: short + ".\n\n  ozone replicate " + strings.Fields(use)[0] +
-			" photos https://site2.example.com/photos", RunE: s.OnURI(cli.ParseS3Bucket, eachTarget(f))}
+		name := strings.Fields(use)[0]
+		return &cobra.Command{
+			Use:   use,
+			Short: short,
+			Long:  short + ".\n\n  ozone replicate " + name + " photos https://site2.example.com/photos",
+			RunE:  s.OnURI(cli.ParseS3Bucket, eachTarget(f)),
+		}
 	}
 	return cli.NewGroup("replicate", "Replicate buckets to other stores", replicateHelp,
 		newAddTargetCommand(s),
@@ -126,27 +132,25 @@ func eachTarget(f func(context.Context, cli.Cluster, client.Target) error,
 ) func(context.Context, cli.URI, cli.Cluster, []string) error {
 	return func(ctx context.Context, uri cli.URI, c cli.Cluster, args []string) error {
 		targets, err := c.ListTargets(ctx, uri.BucketRef())
-		var named client.TargetAddress
-		if err == nil && len(args) > 0 {
-			named, err = parseTarget(args[0])
-		}
 		if err != nil {
 			return err
 		}
-		found := false
-		for _, t := range targets {
-			isNamed := t.URL == named.URL && t.Bucket == named.Bucket
-			if len(args) > 0 && !isNamed {
-				continue
+		if len(args) > 0 {
+			named, err := parseTarget(args[0])
+			if err != nil {
+				return err
 			}
-			found = true
+			isOther := func(t client.Target) bool { return t.URL != named.URL || t.Bucket != named.Bucket }
+			targets = slices.DeleteFunc(targets, isOther)
+		}
+		if len(targets) == 0 {
+			return ozerr.New(ozerr.InvalidArgument, `bucket %s has no such target; "ozone replicate add" adds one`,
+				uri.Bucket)
+		}
+		for _, t := range targets {
 			if err := f(ctx, c, t); err != nil {
 				return err
 			}
-		}
-		if !found {
-			return ozerr.New(ozerr.InvalidArgument, `bucket %s has no such target; "ozone replicate add" adds one`,
-				uri.Bucket)
 		}
 		return nil
 	}
@@ -197,7 +201,8 @@ func awaitTarget(ctx context.Context, c cli.Cluster, t client.Target, trusted *x
 	name := t.URL + "/" + t.Bucket
 	for ticks.Sleep(ctx, pollInterval) {
 		// Only the first result is needed: the target with its present counts, and with the secret for Verify.
-		current, _, err := c.ListUnsent(ctx, &t, true, nil)
+		const onlyFailed = true
+		current, _, err := c.ListUnsent(ctx, &t, onlyFailed, nil)
 		switch {
 		case err != nil:
 			return err

@@ -60,18 +60,19 @@ invalid or already taken in S3. In that case the command prints a warning, and o
 				return err
 			}
 			cli.WarnIfHiddenFromS3(s.Err, b)
-			// The undo window and the quota need requests of their own. Wrap returns nil if they succeed.
+			// The undo window and the quota need requests of their own.
 			if window != nil {
-				_, err = c.SetBucket(ctx, a.BucketRef(), client.BucketChange{UndoWindow: window}, "")
-				err = ozerr.Wrap(ozerr.CodeOf(err), err, "bucket %s exists now, but with the default undo window",
-					a.Bucket)
+				if _, err := c.SetBucket(ctx, a.BucketRef(), client.BucketChange{UndoWindow: window}, ""); err != nil {
+					return ozerr.Wrap(ozerr.CodeOf(err), err,
+						"bucket %s exists now, but with the default undo window", a.Bucket)
+				}
 			}
-			hasQuota := quota.Bytes != nil || quota.Objects != nil
-			if err != nil || !hasQuota {
-				return err
+			if quota.Bytes != nil || quota.Objects != nil {
+				if _, err := c.SetQuota(ctx, client.UsageScope{Bucket: a.BucketRef()}, quota); err != nil {
+					return ozerr.Wrap(ozerr.CodeOf(err), err, "bucket %s exists now, but without a quota", a.Bucket)
+				}
 			}
-			_, err = c.SetQuota(ctx, client.UsageScope{Bucket: a.BucketRef()}, quota)
-			return ozerr.Wrap(ozerr.CodeOf(err), err, "bucket %s exists now, but without a quota", a.Bucket)
+			return nil
 		}),
 	}
 	f := cmd.Flags()

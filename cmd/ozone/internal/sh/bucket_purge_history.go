@@ -27,24 +27,30 @@ space is short.
   ozone sh bucket purge-history vol1/photos
   ozone sh bucket purge-history vol1/customers --prefix 4711/ --snapshots -y`,
 		RunE: s.OnURI(cli.ParsePrefix, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
-			// Only --deleted can yield several buckets. Each of the next steps runs only if all before it have
-			// succeeded.
-			buckets, err := purgedBuckets(ctx, c, a, deleted)
-			o.Prefix = a.Key + o.Prefix
-			if err == nil && !yes {
-				err = cli.Confirm(s, fmt.Sprintf("the history of /%s/%s/%s*", a.Volume, a.Bucket, o.Prefix))
-			}
-			for i := 0; err == nil && i < len(buckets); i++ {
-				if deleted {
-					o.DeletedID = buckets[i].ID
-				}
-				err = purge(ctx, s, c, a.BucketRef(), o)
-			}
-			if err == nil {
-				err = printBackupNote(ctx, s, c)
-			}
-			if err != nil || deleted {
+			buckets, err := purgedBuckets(ctx, c, a, deleted) // several only with --deleted
+			if err != nil {
 				return err
+			}
+			o.Prefix = a.Key + o.Prefix
+			if !yes {
+				what := fmt.Sprintf("the history of /%s/%s/%s*", a.Volume, a.Bucket, o.Prefix)
+				if err := cli.Confirm(s, what); err != nil {
+					return err
+				}
+			}
+			for _, b := range buckets {
+				if deleted {
+					o.DeletedID = b.ID
+				}
+				if err := purge(ctx, s, c, a.BucketRef(), o); err != nil {
+					return err
+				}
+			}
+			if err := printBackupNote(ctx, s, c); err != nil {
+				return err
+			}
+			if deleted {
+				return nil
 			}
 			return printUnpurged(ctx, s, c, a.BucketRef(), o.Prefix)
 		}),

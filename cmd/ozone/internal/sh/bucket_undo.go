@@ -134,11 +134,18 @@ func (u *undo) run(ctx context.Context, a cli.URI, argument string) error {
 	case missing:
 		return ozerr.Wrap(ozerr.BucketNotFound, err, `use "ozone sh bucket undelete" for a deleted bucket`)
 	}
-	if err := cmp.Or(u.resolveSnapshot(ctx, "--at", &u.options.At),
-		u.resolveSnapshot(ctx, "--until", &u.options.Until)); err != nil {
+	return u.undoPeriod(ctx)
+}
+
+// undoPeriod undoes the changes between --at and --until in the present bucket.
+func (u *undo) undoPeriod(ctx context.Context) error {
+	atErr := u.resolveSnapshot(ctx, "--at", &u.options.At)
+	untilErr := u.resolveSnapshot(ctx, "--until", &u.options.Until)
+	if err := cmp.Or(atErr, untilErr); err != nil {
 		return err
 	}
-	if err = u.confirmAndRestore(ctx); err != nil && !errors.Is(err, ozerr.HistoryExpired) {
+	err := u.confirmAndRestore(ctx)
+	if err != nil && !errors.Is(err, ozerr.HistoryExpired) {
 		return err
 	}
 	// Even a successful undo misses the objects of an earlier bucket with this name. If there was one in the period,

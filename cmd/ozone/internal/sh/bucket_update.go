@@ -85,9 +85,12 @@ func checkOwner(ctx context.Context, s *cli.Session, c cli.Cluster, owner string
 func confirmWindow(ctx context.Context, s *cli.Session, c cli.Cluster, ref client.BucketRef,
 	newWindow time.Duration) error {
 	b, err := c.GetBucket(ctx, ref, "")
-	h := b.History
-	if h == nil || h.Objects == 0 { // GetBucket has failed, or there is nothing to lose
+	if err != nil {
 		return err
+	}
+	h := b.History
+	if h == nil || h.Objects == 0 { // there is nothing to lose
+		return nil
 	}
 	mayShrink := h.Window > 0 && newWindow < h.Window
 	staysDefault := newWindow < 0 && h.DefaultWindow
@@ -96,7 +99,7 @@ func confirmWindow(ctx context.Context, s *cli.Session, c cli.Cluster, ref clien
 			counted(h.Objects, "soft-deleted object"),
 			humanize.IBytes(h.Bytes), bucketPath(b)))
 	}
-	return err
+	return nil
 }
 
 // setWindow sets the undo window of a bucket. It reads the bucket again to print the window, because only om knows the

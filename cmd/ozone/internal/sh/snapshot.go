@@ -283,22 +283,22 @@ hourly-20261222-10 and daily-20261222, in UTC. With 0, none of that kind are tak
 	f.Uint32Var(&wanted.Daily, "daily", 0, "keep `N` daily snapshots")
 	cmd.RunE = s.OnURI(cli.ParseBucket, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
 		b, err := c.GetBucket(ctx, a.BucketRef(), "")
-		// A number without its flag keeps its present value. History is nil if GetBucket has failed.
+		if err != nil {
+			return err
+		}
+		// A number without its flag keeps its present value.
 		if b.History != nil && !f.Changed("hourly") {
 			wanted.Hourly = b.History.Schedule.Hourly
 		}
 		if b.History != nil && !f.Changed("daily") {
 			wanted.Daily = b.History.Schedule.Daily
 		}
-		isChange := f.Changed("hourly") || f.Changed("daily")
-		if err == nil && isChange {
-			_, err = c.SetBucket(ctx, a.BucketRef(), client.BucketChange{Schedule: &wanted}, "")
+		if f.Changed("hourly") || f.Changed("daily") {
+			if _, err := c.SetBucket(ctx, a.BucketRef(), client.BucketChange{Schedule: &wanted}, ""); err != nil {
+				return err
+			}
 		}
-		if err == nil {
-			_, err = fmt.Fprintf(s.Out, "%s keeps %d hourly and %d daily snapshots\n",
-				bucketPath(b), wanted.Hourly, wanted.Daily)
-		}
-		return err
+		return s.Printf("%s keeps %d hourly and %d daily snapshots\n", bucketPath(b), wanted.Hourly, wanted.Daily)
 	})
 	return cmd
 }

@@ -30,8 +30,12 @@ func (u *undo) incidents(ctx context.Context, ref client.BucketRef, o client.Und
 	deleted, err := u.store.ListDeletedBuckets(ctx, ref, "")
 	var all []incident
 	addChangeSets := func(deletedBucket *client.Bucket, suffix string) {
-		changeSets, failed := u.store.ListChangeSets(ctx, ref, o)
-		err = cmp.Or(err, failed)
+		query := o
+		if deletedBucket != nil {
+			query.DeletedID = deletedBucket.ID
+		}
+		changeSets, listErr := u.store.ListChangeSets(ctx, ref, query)
+		err = cmp.Or(err, listErr)
 		for _, set := range changeSets {
 			set.Description += suffix
 			all = append(all, incident{ChangeSet: set, deleted: deletedBucket})
@@ -48,7 +52,6 @@ func (u *undo) incidents(ctx context.Context, ref client.BucketRef, o client.Und
 		all = append(all, incident{client.ChangeSet{Description: text, Began: h.Deleted, At: h.Full}, &b})
 		// Only the last and the first deleted bucket are searched, because an attacker can create and delete many.
 		if i == 0 || i == len(deleted)-1 {
-			o.DeletedID = b.ID // makes addChangeSets read the history of b
 			addChangeSets(&b, ", in the deleted bucket")
 		}
 	}
@@ -74,15 +77,9 @@ func (u *undo) choose(ctx context.Context, missing error) error {
 	if err := u.printUnlisted(ctx); err != nil {
 		return err
 	}
-	fmt.Fprint(u.s.Out, "Undo which? ")
-	lines := bufio.NewReader(u.s.In)
-	u.s.In = lines // the buffer may already hold the answer to the next question
-	answer, _ := lines.ReadString('\n')
-	fmt.Fprintln(u.s.Out)
-	n, err := strconv.Atoi(strings.TrimSpace(answer))
-	isListed := 1 <= n && n <= len(all)
-	if err != nil || !isListed {
-		return ozerr.New(ozerr.Canceled, "nothing was changed: answer with a number from the list, or use --at")
+	n, err := u.askForLine(len(all))
+	if err != nil {
+		return err
 	}
 	chosen := all[n-1]
 	if chosen.deleted != nil {
@@ -94,6 +91,21 @@ func (u *undo) choose(ctx context.Context, missing error) error {
 	u.isFromList = true
 	fmt.Fprintf(u.s.Out, "Line %d stands for: %s\n", n, u.commandLine(u.options))
 	return u.confirmAndRestore(ctx)
+}
+
+// askForLine asks which line of the list to undo, and returns its number, from 1 to count.
+func (u *undo) askForLine(count int) (int, error) {
+	fmt.Fprint(u.s.Out, "Undo which? ")
+	lines := bufio.NewReader(u.s.In)
+	u.s.In = lines // the buffer may already hold the answer to the next question
+	answer, _ := lines.ReadString('\n')
+	fmt.Fprintln(u.s.Out)
+	n, err := strconv.Atoi(strings.TrimSpace(answer))
+	isListed := 1 <= n && n <= count
+	if err != nil || !isListed {
+		return 0, ozerr.New(ozerr.Canceled, "nothing was changed: answer with a number from the list, or use --at")
+	}
+	return n, nil
 }
 
 // explainEmptyList says why there is nothing to choose in the scope with this name.
@@ -122,13 +134,7 @@ func (u *undo) ofUser() string {
 // printList prints a numbered line for each incident. A burst within a longer series names the line of that series.
 func (u *undo) printList(all []incident) {
 	for i, in := range all {
-		// IsPart marks a burst. Its series is the incident of the same user whose period contains that of the burst.
-		whole := slices.IndexFunc(all, func(other incident) bool {
-			isSeriesOfSameUser := !other.IsPart && other.By == in.By
-			coversPeriod := other.At.Index <= in.At.Index && in.Until.Index <= other.Until.Index
-			return isSeriesOfSameUser && coversPeriod
-		})
-		if in.IsPart && whole >= 0 {
+		if whole := indexOfSeries(all, in); whole >= 0 {
 			in.Description += fmt.Sprintf(", as part of line %d", whole+1)
 		}
 		fmt.Fprintf(u.s.Out, "%2d  %-18s  %s\n", i+1, dayAndTime(in.Began, time.Now()), cli.OneLine(in.Description))
@@ -137,6 +143,19 @@ func (u *undo) printList(all []incident) {
 	if len(all) >= ompb.LatestChangeSets+ompb.LargestChangeSets {
 		fmt.Fprintln(u.s.Out, "These are only the latest and the largest changes; --at with --dry-run lists all.")
 	}
+}
+
+// indexOfSeries returns the index of the series of changes to which a burst belongs. It returns -1 if in is no burst,
+// or if its series is not listed.
+func indexOfSeries(all []incident, in incident) int {
+	if !in.IsPart {
+		return -1
+	}
+	return slices.IndexFunc(all, func(other incident) bool {
+		isSeriesOfSameUser := !other.IsPart && other.By == in.By
+		coversPeriod := other.At.Index <= in.At.Index && in.Until.Index <= other.Until.Index
+		return isSeriesOfSameUser && coversPeriod
+	})
 }
 
 // printUnlisted names what the list cannot show: gaps in the history, and changes of settings.

@@ -15,10 +15,10 @@ import (
 // still selects the keys, and returns ozerr.BucketNotFound.
 func (u *undo) findScope(ctx context.Context, a cli.URI, argument string) (err error) {
 	u.bucket, err = u.store.GetBucket(ctx, a.BucketRef(), "")
-	// a is the parsed argument. The second test is true if the argument has no scheme and no leading slash.
-	if errors.Is(err, ozerr.VolumeNotFound) && strings.HasPrefix(argument, a.Volume+"/") {
-		// People write photos/holiday for s3://photos/holiday.
-		a = cli.URI{Volume: cli.S3Volume, Bucket: a.Volume, Key: strings.TrimPrefix(argument, a.Volume+"/")}
+	// People write photos/holiday for s3://photos/holiday. In a, the parsed argument, photos is then the volume.
+	key, isBarePath := strings.CutPrefix(argument, a.Volume+"/") // bare: without a scheme or a leading slash
+	if errors.Is(err, ozerr.VolumeNotFound) && isBarePath {
+		a = cli.URI{Volume: cli.S3Volume, Bucket: a.Volume, Key: key}
 		u.bucket, err = u.store.GetBucket(ctx, a.BucketRef(), "")
 	}
 	if err != nil && !errors.Is(err, ozerr.BucketNotFound) {

@@ -43,14 +43,22 @@ func (u *undo) undoSettings(ctx context.Context, o *outcome) error {
 			return err
 		}
 	}
-	for _, step := range plan.Steps {
-		// Stays is the reason why a setting is not reverted, or "". countSetting counts the step, and words its result.
+	u.reportSettingSteps(o, plan.Steps, dryRun)
+	u.printSettingsAdvice(o, plan)
+	return nil
+}
+
+// reportSettingSteps prints a line with the result for each changed setting, and counts the results in o.
+func (u *undo) reportSettingSteps(o *outcome, steps []*ompb.SettingsUndo_Step, dryRun bool) {
+	for _, step := range steps {
+		// Stays is the reason why a setting is not reverted, or "".
 		if !u.withSettings {
 			step.Stays = "only --settings reverts settings"
 		}
+		resultText := o.countSetting(step)
 		fmt.Fprintf(u.s.Out, "Setting %q, changed %s by %s, %s.\n", step.Setting,
 			dayAndTime(time.Unix(0, step.ChangedNs), time.Now()), cli.OneLine(strings.Join(step.Users, " and ")),
-			o.countSetting(step))
+			resultText)
 		wasTried := !dryRun && step.Stays == ""
 		isReverted := wasTried && step.Error == nil
 		if isReverted && step.Setting == bucketsetting.Rules { // the rules of replication
@@ -58,6 +66,10 @@ func (u *undo) undoSettings(ctx context.Context, o *outcome) error {
 				u.bucket.Name)
 		}
 	}
+}
+
+// printSettingsAdvice prints the limits of an undo of settings, and what the user can do about them.
+func (u *undo) printSettingsAdvice(o *outcome, plan *ompb.SettingsUndo) {
 	if o.revertedSettings > 0 && u.options.By != "" {
 		fmt.Fprintf(u.s.Out, "What other callers have done under these settings stays; "+
 			"\"ozone undo %s\" lists it.\n", u.bucket.Name)
@@ -73,7 +85,6 @@ func (u *undo) undoSettings(ctx context.Context, o *outcome) error {
 	if u.bucket.ObjectLock != nil && !o.preview {
 		fmt.Fprintln(u.s.Out, locksHint)
 	}
-	return nil
 }
 
 const locksHint = `An undo does not revert changes of locks; "ozone admin locks list" shows who has made some.
@@ -94,14 +105,14 @@ func (u *undo) compareWithDeleted(ctx context.Context) error {
 		return nil
 	}
 	fmt.Fprintf(u.s.Out, "The deleted bucket has had other settings: %s.\n", strings.Join(found.Differing, ", "))
-	trusted := u.keepSettings
 	consent := "add --keep-settings"
 	if u.isUndelete() { // "undelete --merge" has no --keep-settings, so it asks
 		fmt.Fprintln(u.s.Out, "The present settings will apply to the restored objects, and may open them to others.")
-		trusted = u.confirm() == nil
+		if u.confirm() == nil {
+			return nil
+		}
 		consent = "answer 'yes'"
-	}
-	if trusted {
+	} else if u.keepSettings {
 		return nil
 	}
 	return ozerr.New(ozerr.InvalidBucketState, "nothing was changed: if you trust the present settings, %s; "+

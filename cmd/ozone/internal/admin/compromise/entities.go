@@ -162,15 +162,10 @@ func (t *trace) noteChange(by *ompb.Author, change *ompb.IAMChange, hostile bool
 	}
 	h := cmp.Or(t.entities[id], &history{ledgers: map[item]blame.Ledger{}})
 	if isNewDocument := before.id == ""; isNewDocument {
-		// The first name and path must not count as changes to revert.
-		before.Path = after.Path
-		before.Name = after.Name
+		before = withInitialValues(before, after)
 		// Root and the users of "ozone s3", who have an Owner, exist even before they get a document.
 		hasExisted := after.Owner != "" || after.OfRoot
 		h.created = hostile && !hasExisted
-		if after.OfRoot { // root has had all rights before, so this policy is no change either
-			before.Attached = []string{iam.AdministratorAccess}
-		}
 	}
 	// h.original is the entity before the thief's first change, from which a deleted entity is created again.
 	lacksOriginal := h.original.id == "" && !h.created
@@ -191,7 +186,23 @@ func (t *trace) noteChange(by *ompb.Author, change *ompb.IAMChange, hostile bool
 	if change.ByRevocation { // the statement that disables a role is nobody's edit
 		after.Trust = before.Trust
 	}
-	// Each property has a ledger, which remembers the values that the thief has replaced.
+	h.noteProperties(before, after, hostile)
+	return h
+}
+
+// withInitialValues returns the state with which an entity's first document is compared. It adds to empty what must
+// not count as a change to revert: the first name and path, and the rights that root has always had.
+func withInitialValues(empty, first entity) entity {
+	empty.Path = first.Path
+	empty.Name = first.Name
+	if first.OfRoot {
+		empty.Attached = []string{iam.AdministratorAccess}
+	}
+	return empty
+}
+
+// noteProperties enters each changed property in its ledger. A ledger remembers the values that the thief has replaced.
+func (h *history) noteProperties(before, after entity, hostile bool) {
 	from := before.items()
 	to := after.items()
 	for _, i := range differing(from, to) {
@@ -199,5 +210,4 @@ func (t *trace) noteChange(by *ompb.Author, change *ompb.IAMChange, hostile bool
 		ledger.Note(from[i], to[i], hostile)
 		h.ledgers[i] = ledger
 	}
-	return h
 }

@@ -38,16 +38,7 @@ type bucketSearch struct {
 func (p *Plan) InBucket(ctx context.Context, c *client.Client, b client.Bucket, deletedID uint64,
 	everyVersion bool) ([]Finding, error) {
 	query := &ompb.ListOpenings{DeletedId: deletedID, Suspects: p.suspects, SinceNs: p.trace.since.UnixNano()}
-	// A version records the user who wrote it, but no access key. So om also needs the user of each suspect: the one
-	// that it names, or the owner of its key, or else the key itself, because a user's name is an access key too.
-	query.Writers = []string{identity.Anonymous}
-	for _, s := range p.suspects {
-		user := cmp.Or(s.User, p.trace.owners[s.AccessKey], s.AccessKey)
-		if parse(p.present[userPrefix+user]).OfRoot {
-			user = ompb.Root
-		}
-		query.Writers = append(query.Writers, user)
-	}
+	query.Writers = p.suspectWriters()
 	s := &bucketSearch{name: b.Name, path: cli.ShellWord("/" + b.Volume + "/" + cmp.Or(b.LinkSource, b.Name)),
 		everyVersion: everyVersion, ignoresACLs: b.ObjectOwnership == "BucketOwnerEnforced"}
 	_, s.mayBePublic = b.Documents["policy"] // the policy is not evaluated: any policy counts
@@ -58,6 +49,21 @@ func (p *Plan) InBucket(ctx context.Context, c *client.Client, b client.Bucket, 
 			"which may make objects public; see docs/guides/ransomware.md", b.Name)}, err
 	}
 	return about("bucket "+b.Name, found), err
+}
+
+// suspectWriters returns the user names under which the thief may have written objects. om needs them besides the
+// suspects, because a version records only the user who wrote it, and no access key.
+func (p *Plan) suspectWriters() []string {
+	writers := []string{identity.Anonymous}
+	for _, s := range p.suspects {
+		// A key without a known owner stands for itself, because a user's name is an access key too.
+		user := cmp.Or(s.User, p.trace.owners[s.AccessKey], s.AccessKey)
+		if parse(p.present[userPrefix+user]).OfRoot {
+			user = ompb.Root
+		}
+		writers = append(writers, user)
+	}
+	return writers
 }
 
 // addPage adds the findings for one page of om's list of the thief's changes in the bucket.
@@ -118,11 +124,11 @@ func (s *bucketSearch) addSetting(open *ompb.OpenSetting) {
 // the policy, the ACL and the targets of replication. For other settings it returns "".
 func settingText(value *ompb.Setting) string {
 	property := value.GetProperty()
-	// A setting has only one of the following values. The others are empty, and add nothing to the text.
-	words := []string{property.GetVersioning() + property.GetObjectOwnership()}
 	if document := property.GetDocument(); document.GetKind() == "policy" {
 		return string(document.Content)
 	}
+	// A setting has only one of the following values. The others are empty, and add nothing to the text.
+	words := []string{property.GetVersioning() + property.GetObjectOwnership()}
 	for _, g := range property.GetAcl().GetGrants() {
 		words = append(words, g.Permission+":"+cmp.Or(g.Id, path.Base(g.Uri)))
 	}
@@ -185,23 +191,35 @@ func grantsIn(text string) string {
 	return cmp.Or(strings.Join(words, ", "), "nothing")
 }
 
-// result returns the findings in the order in which their commands must run. s.acls and s.tags may have findings for
-// only the first few of the counted versions. One summary then replaces them.
-func (s *bucketSearch) result() []Finding {
+// aclFindings returns a finding for each version with a changed ACL. If there are too many, or if their commands could
+// not work, it returns one summary instead.
+func (s *bucketSearch) aclFindings() []Finding {
 	if s.ignoresACLs && s.aclCount > 0 {
-		s.acls = []Finding{toCheck("changed ACLs of %s, which cannot be put back while ACLs are turned off",
+		return []Finding{toCheck("changed ACLs of %s, which cannot be put back while ACLs are turned off",
 			english.Plural(s.aclCount, "version", ""))}
-	} else if s.aclCount > len(s.acls) {
-		text := fmt.Sprintf("%d versions have new grants (%s, and so on); --verbose prints a command for each, "+
-			"and these turn off all ACLs of the bucket", s.aclCount, s.acls[0].Text)
-		s.acls = []Finding{finding(text, s.aws("put-bucket-acl", "acl", "private"), s.aws(
-			"put-bucket-ownership-controls", "ownership-controls", "Rules=[{ObjectOwnership=BucketOwnerEnforced}]"))}
 	}
-	if s.tagCount > len(s.tags) {
-		text := fmt.Sprintf("changed tags of %d versions; --verbose prints a command for each", s.tagCount)
-		s.tags = []Finding{{Class: ToRevert, Text: text}}
+	if s.aclCount <= len(s.acls) { // every counted version has its finding
+		return s.acls
 	}
-	found := slices.Concat(s.found, s.acls, s.tags, s.last)
+	text := fmt.Sprintf("%d versions have new grants (%s, and so on); --verbose prints a command for each, "+
+		"and these turn off all ACLs of the bucket", s.aclCount, s.acls[0].Text)
+	return []Finding{finding(text,
+		s.aws("put-bucket-acl", "acl", "private"),
+		s.aws("put-bucket-ownership-controls", "ownership-controls", "Rules=[{ObjectOwnership=BucketOwnerEnforced}]"))}
+}
+
+// tagFindings returns a finding for each version with changed tags, or one summary if there are too many.
+func (s *bucketSearch) tagFindings() []Finding {
+	if s.tagCount <= len(s.tags) { // every counted version has its finding
+		return s.tags
+	}
+	text := fmt.Sprintf("changed tags of %d versions; --verbose prints a command for each", s.tagCount)
+	return []Finding{{Class: ToRevert, Text: text}}
+}
+
+// result returns the findings in the order in which their commands must run.
+func (s *bucketSearch) result() []Finding {
+	found := slices.Concat(s.found, s.aclFindings(), s.tagFindings(), s.last)
 	if s.hasWrites && s.mayBePublic {
 		found = append(found, toCheck("the key may have written here, and a policy or an ACL may let strangers read; "+
 			`"ozone undo" rolls the bucket back`))

@@ -102,10 +102,11 @@ func (p *Plan) findings(e entity, h *history) (found []Finding) {
 	for _, i := range sorted(h.ledgers) {
 		// The ledger of a property has the values that the thief has replaced. "" means that it was absent.
 		earlier, differs := h.ledgers[i].Earlier(present[i])
+		if !differs {
+			continue
+		}
 		verb := "changed"
 		switch {
-		case !differs:
-			continue
 		case earlier == "":
 			verb = "new"
 		case present[i] == "":
@@ -159,7 +160,30 @@ func (p *Plan) createAgain(e entity, changedSince bool) Finding {
 // restore returns the commands that give an item its earlier value, or nil if there are none. No command enables a
 // user or an access key, because the thief may know the secret.
 func (e entity) restore(i item, earlier, present string) []string {
-	operations := map[string][]string{ // by the kind of the item: an operation of IAM and its flags
+	var words []string
+	if earlier == "" { // the thief has added the item
+		words = removingOperation(i)
+	} else {
+		words = e.settingOperation(i, earlier)
+	}
+	switch {
+	case words != nil:
+		return []string{e.aws(words[0], words[1:]...)}
+	case i.kind == contentItem && earlier != "":
+		return e.restoreContent(earlier)
+	case i.kind == keyItem && present != "": // the key is active; "store" stands for the operator's alias in mc
+		return []string{"ozone mc admin user svcacct disable -- store " + cli.ShellWord(i.name)}
+	case i.kind == enabledItem && earlier == "": // the thief has enabled the entity
+		kind := strings.Replace(string(e.Kind), personKind, "user", 1)
+		return []string{"ozone mc admin " + kind + " disable -- store " + cli.ShellWord(e.Name)}
+	}
+	return nil
+}
+
+// settingOperation returns the operation of IAM that sets an item to its earlier value, followed by the names and
+// values of its flags. It returns nil if no single operation does that. KIND is a placeholder for e.aws.
+func (e entity) settingOperation(i item, earlier string) []string {
+	byKind := map[string][]string{
 		attachedItem:   {"attach-KIND-policy", "policy-arn", i.name},
 		inlineItem:     {"put-KIND-policy", "policy-name", i.name, "policy-document", earlier},
 		boundaryItem:   {"put-KIND-permissions-boundary", "permissions-boundary", earlier},
@@ -172,28 +196,21 @@ func (e entity) restore(i item, earlier, present string) []string {
 		nameItem:       {"update-KIND", "new-" + string(e.Kind) + "-name", earlier},
 		pathItem:       {"update-KIND", "new-path", earlier},
 	}
-	if earlier == "" { // the thief has added the item, so the command removes it
-		operations = map[string][]string{
-			attachedItem: {"detach-KIND-policy", "policy-arn", i.name},
-			inlineItem:   {"delete-KIND-policy", "policy-name", i.name},
-			boundaryItem: {"delete-KIND-permissions-boundary"},
-			groupItem:    {"remove-user-from-group", "group-name", i.name},
-			tagItem:      {"untag-KIND", "tag-keys", string(encode([]string{i.name}))},
-			clientItem:   {"remove-client-id-from-KIND", "client-id", i.name},
-		}
+	return byKind[i.kind]
+}
+
+// removingOperation returns the operation of IAM that removes an item, followed by the names and values of its flags.
+// It returns nil if there is none. KIND is a placeholder for entity.aws.
+func removingOperation(i item) []string {
+	byKind := map[string][]string{
+		attachedItem: {"detach-KIND-policy", "policy-arn", i.name},
+		inlineItem:   {"delete-KIND-policy", "policy-name", i.name},
+		boundaryItem: {"delete-KIND-permissions-boundary"},
+		groupItem:    {"remove-user-from-group", "group-name", i.name},
+		tagItem:      {"untag-KIND", "tag-keys", string(encode([]string{i.name}))},
+		clientItem:   {"remove-client-id-from-KIND", "client-id", i.name},
 	}
-	switch words := operations[i.kind]; {
-	case words != nil:
-		return []string{e.aws(words[0], words[1:]...)}
-	case i.kind == contentItem && earlier != "":
-		return e.restoreContent(earlier)
-	case i.kind == keyItem && present != "": // the key is active; "store" stands for the operator's alias in mc
-		return []string{"ozone mc admin user svcacct disable -- store " + cli.ShellWord(i.name)}
-	case i.kind == enabledItem && earlier == "": // the thief has enabled the entity
-		kind := strings.Replace(string(e.Kind), personKind, "user", 1)
-		return []string{"ozone mc admin " + kind + " disable -- store " + cli.ShellWord(e.Name)}
-	}
-	return nil
+	return byKind[i.kind]
 }
 
 // restoreContent returns the commands that give a managed policy an earlier document.

@@ -128,9 +128,8 @@ func (p *Plan) step(format string, args ...any) {
 	p.Steps = append(p.Steps, fmt.Sprintf(format, args...))
 }
 
-// addDocument adds the steps that disable the entity in a document and its access keys, as far as the thief can use
-// them. What is disabled already goes to p.Disabled. The keys of a stolen user are deactivated besides the user,
-// because a new password enables that user again.
+// addDocument plans how to lock the thief out of one entity of IAM, such as a user or a role. It changes only a copy of
+// the document, which CarryOut stores later. Whatever is disabled already is listed in p.Disabled.
 func (p *Plan) addDocument(d client.IAMDocument) {
 	e := parse(d)
 	t := p.trace
@@ -138,29 +137,39 @@ func (p *Plan) addDocument(d client.IAMDocument) {
 	h := cmp.Or(t.entities[e.id], &history{})
 	isNamedUser := d.Name == userPrefix+t.stolenName || e.id == t.stolenUser // the thief may have renamed the user
 	isStolen := isNamedUser && !e.OfRoot
-	for i, k := range e.AccessKeys {
-		// EndedKeys are inactive only because root has got another password. They count as not yet revoked.
-		isUnrevoked := !k.Inactive || slices.Contains(e.EndedKeys, k.ID)
-		isKnown := k.ID == t.stolenName || t.known[k.ID] != nil
-		isExposed := isStolen || isKnown
-		if isUnrevoked && isExposed {
-			p.step("%s: deactivate the access key %s", e.title(), k.ID)
-			e.AccessKeys[i].Inactive = true
-			// The status of the store suggests enabling the EndedKeys again, which it must not do for a revoked key.
-			e.EndedKeys = slices.DeleteFunc(e.EndedKeys, func(id string) bool { return id == k.ID })
-		} else if isExposed {
-			p.Disabled = append(p.Disabled, "access key "+k.ID)
+	p.deactivateExposedKeys(&e, isStolen)
+	if why := p.whyDisable(e, h, isStolen); why != "" {
+		if e.isDisabled() {
+			p.Disabled = append(p.Disabled, e.title())
+		} else {
+			p.step("%s: disable, because %s", e.title(), why)
+			e.disable()
 		}
-	}
-	if why := p.whyDisable(e, h, isStolen); why != "" && e.isDisabled() {
-		p.Disabled = append(p.Disabled, e.title())
-	} else if why != "" {
-		p.step("%s: disable, because %s", e.title(), why)
-		e.disable()
 	}
 	p.entities = append(p.entities, e)
 	if isChanged := len(p.Steps) > stepsBefore; isChanged {
 		p.documents = append(p.documents, client.IAMDocument{Name: d.Name, Content: e.content(), Keys: e.AccessKeys})
+	}
+}
+
+// deactivateExposedKeys deactivates the access keys in e that the thief knows, and adds a step for each. If e is the
+// stolen user, that means all its keys. Disabling the user is not enough, because a new password enables it again.
+func (p *Plan) deactivateExposedKeys(e *entity, isStolen bool) {
+	for i, k := range e.AccessKeys {
+		isKnownToThief := k.ID == p.trace.stolenName || p.trace.known[k.ID] != nil
+		if !isStolen && !isKnownToThief {
+			continue
+		}
+		// EndedKeys are inactive only because root has got another password. They count as not yet revoked.
+		isRevoked := k.Inactive && !slices.Contains(e.EndedKeys, k.ID)
+		if isRevoked {
+			p.Disabled = append(p.Disabled, "access key "+k.ID)
+			continue
+		}
+		p.step("%s: deactivate the access key %s", e.title(), k.ID)
+		e.AccessKeys[i].Inactive = true
+		// The status of the store suggests enabling the EndedKeys again, which it must not do for a revoked key.
+		e.EndedKeys = slices.DeleteFunc(e.EndedKeys, func(id string) bool { return id == k.ID })
 	}
 }
 
@@ -172,8 +181,9 @@ func (p *Plan) whyDisable(e entity, h *history, isStolen bool) string {
 	switch {
 	case p.trace.person != nil && p.trace.person.WebIdentity == e.mark.WebIdentity:
 		return "you have named this person"
-	// Otherwise only users and roles are disabled, but never the user that holds root's additional access keys.
-	case e.OfRoot, e.Kind != iam.User && e.Kind != iam.Role:
+	case e.OfRoot: // the user that holds root's additional access keys
+		return ""
+	case e.Kind != iam.User && e.Kind != iam.Role:
 		return ""
 	case isStolen:
 		return "you have named it"

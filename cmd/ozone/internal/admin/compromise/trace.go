@@ -104,8 +104,7 @@ func (t *trace) addRoot(ctx context.Context, c *client.Client, mark iam.Mark) er
 	if allHaveNewPassword && !mark.OthersEnded.IsZero() {
 		t.rootEndedNs = mark.OthersEnded.UnixNano()
 	}
-	stolenName := t.suspects[0] // the first suspect is always the stolen name itself
-	stolenName.UntilNs = t.rootEndedNs
+	t.suspects[0].UntilNs = t.rootEndedNs // the first suspect is always the stolen name itself
 	t.suspects = append(t.suspects, &ompb.Suspect{User: ompb.Root, FromNs: t.since.UnixNano(), UntilNs: t.rootEndedNs})
 	return nil
 }

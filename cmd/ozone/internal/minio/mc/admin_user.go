@@ -101,8 +101,11 @@ func (s *session) newGroupCommand() *cobra.Command {
 		if err := a.get(ctx, "groups", nil, plainResponse, &names); err != nil {
 			return err
 		}
-		// The empty last name ends the last line.
-		return s.print(document{"groups": names}, "%s", strings.Join(append(names, ""), "\n"))
+		var lines strings.Builder
+		for _, name := range names {
+			lines.WriteString(name + "\n")
+		}
+		return s.print(document{"groups": names}, "%s", lines.String())
 	})
 	info := s.adminCommand("info ALIAS GROUP", "Show a group",
 		func(ctx context.Context, a *adminAPI, args []string) error {

@@ -101,18 +101,26 @@ func accessWord(public authz.PublicAccess) string {
 	return "custom"
 }
 
+// needsDescription reports whether a sentence must spell out what anyone can do, because the word for the access does
+// not say enough.
+func needsDescription(public api.PublicAccess) bool {
+	switch {
+	case public.Write: // "upload" does not say that it includes overwriting and deleting
+		return true
+	case accessWord(public.PublicAccess) != "custom":
+		return false
+	case public.Read, public.List, public.ListUploads:
+		return true
+	}
+	// The prefix has no plain rights. Public folders and a public ACL get lines of their own, which explain "custom".
+	return len(public.Folders) == 0 && !public.ByObjectACL
+}
+
 // remarks returns the lines that follow a word such as "download" or "custom", with the details that it leaves out.
 func remarks(t target, public api.PublicAccess) string {
 	var lines strings.Builder
 	custom := accessWord(public.PublicAccess) == "custom"
-	canList := public.List || public.ListUploads
-	hasOwnRights := public.Read || canList
-	isExplainedBelow := len(public.Folders) > 0 || public.ByObjectACL
-	// "custom" needs a description, unless the lines about folders and ACLs below say it all. The right to write
-	// always gets one, because "upload" does not say that it includes overwriting and deleting.
-	isUnexplained := hasOwnRights || !isExplainedBelow
-	needsDescription := custom && isUnexplained
-	if public.Write || needsDescription {
+	if needsDescription(public) {
 		fmt.Fprintf(&lines, "Anyone can %s.\n", describe(public.PublicAccess))
 	}
 	if custom {

@@ -172,11 +172,14 @@ func (s *session) newTagCommand() *cobra.Command {
 func (s *session) newEncryptCommand() *cobra.Command {
 	set := command("set sse-s3|sse-kms [KEY] ALIAS/BUCKET", "Encrypt new objects",
 		func(ctx context.Context, args []string) error {
-			c := sse.NewConfigurationSSES3()
+			var c *sse.Configuration
+			hasKey := len(args) == 3
 			switch {
-			case args[0] == "sse-kms" && len(args) == 3:
+			case args[0] == "sse-s3" && !hasKey:
+				c = sse.NewConfigurationSSES3()
+			case args[0] == "sse-kms" && hasKey:
 				c = sse.NewConfigurationSSEKMS(args[1])
-			case args[0] != "sse-s3" || len(args) == 3:
+			default:
 				return errors.New("expected sse-s3 ALIAS/BUCKET, or sse-kms KEY ALIAS/BUCKET")
 			}
 			return s.eachBucket(ctx, args[len(args)-1:], withoutKey(func(ctx context.Context, t target) error {

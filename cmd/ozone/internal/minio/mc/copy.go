@@ -92,20 +92,25 @@ func (s *session) newCopyCommand() *cobra.Command {
 			if len(sources) > 1 {
 				s.copied = map[string]string{} // two sources with the same name must not overwrite each other
 			}
-			for _, source := range sources {
-				e := entry{}
-				isFile := true // without --recursive, copyFile refuses a folder
+			copyOne := func(source string) error {
+				var file entry // its date is needed only for the ages, and so only with --recursive
 				if recursive {
-					e, isFile, err = s.statFile(ctx, source)
+					found, isFile, err := s.statFile(ctx, source)
+					if err != nil {
+						return err
+					}
+					if !isFile {
+						return s.copyFolder(ctx, source, to, wanted, options)
+					}
+					file = found
 				}
-				switch {
-				case err != nil: // returned below
-				case !isFile:
-					err = s.copyFolder(ctx, source, to, wanted, options)
-				case wanted(source, e):
-					err = s.copyFile(ctx, source, to, len(sources) > 1, options)
+				if !wanted(source, file) {
+					return nil
 				}
-				if err != nil {
+				return s.copyFile(ctx, source, to, len(sources) > 1, options)
+			}
+			for _, source := range sources {
+				if err := copyOne(source); err != nil {
 					return fmt.Errorf("%s: %w", source, err)
 				}
 			}
@@ -163,11 +168,14 @@ func (s *session) destination(ctx context.Context, to, name string, into bool) (
 		}
 		into = !named.lacksSlash()
 	}
-	if into && newName != "" { // the last part of the path is no new name, but belongs to the folder
+	switch {
+	case newName == "": // split has recognized the path as a folder
+		return target, name, err
+	case into: // the last part of the path belongs to the folder
 		target, err = s.folderAt(to)
-		newName = ""
+		return target, name, err
 	}
-	return target, cmp.Or(newName, name), err
+	return target, newName, err
 }
 
 // copyFolder copies the files in a folder that are wanted.
@@ -230,6 +238,18 @@ func (s *session) copy(ctx context.Context, from folder, name string, to folder,
 		return err
 	}
 	defer func() { _ = content.Close() }()
+	o = withMetadataOf(ofSource, o)
+	if ofSource.ServerSideEncryption != nil && keepsEncryption(ctx, from, to, name) {
+		o.ServerSideEncryption = ofSource.ServerSideEncryption
+	}
+	if err := to.put(ctx, newName, content, size, o); err != nil {
+		return fmt.Errorf("%s: %w", newName, err)
+	}
+	return s.printf("`%s` -> `%s`\n", source, target)
+}
+
+// withMetadataOf returns o with the source's headers, metadata and tags wherever o has none of its own.
+func withMetadataOf(ofSource, o minio.PutObjectOptions) minio.PutObjectOptions {
 	o.ContentType = cmp.Or(o.ContentType, ofSource.ContentType)
 	o.CacheControl = cmp.Or(o.CacheControl, ofSource.CacheControl)
 	o.ContentDisposition = cmp.Or(o.ContentDisposition, ofSource.ContentDisposition)
@@ -241,11 +261,5 @@ func (s *session) copy(ctx context.Context, from folder, name string, to folder,
 	if len(o.UserTags) == 0 {
 		o.UserTags = ofSource.UserTags
 	}
-	if ofSource.ServerSideEncryption != nil && keepsEncryption(ctx, from, to, name) {
-		o.ServerSideEncryption = ofSource.ServerSideEncryption
-	}
-	if err := to.put(ctx, newName, content, size, o); err != nil {
-		return fmt.Errorf("%s: %w", newName, err)
-	}
-	return s.printf("`%s` -> `%s`\n", source, target)
+	return o
 }

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -119,15 +120,7 @@ func (s *session) newFindCommand() *cobra.Command {
 			return s.eachBucketOrAll(ctx, args, func(ctx context.Context, t target) error {
 				return t.each(ctx, minio.ListObjectsOptions{Recursive: true}, func(o minio.ObjectInfo) error {
 					name := t.alias + "/" + t.bucket + "/" + o.Key
-					// As in MinIO's client, the conditions see the path below the argument: a.jpg for "find
-					// store/photos". An argument with a slash at its end does not match here, so they then see the
-					// whole path.
-					below := name
-					for _, start := range args {
-						if rest, ok := strings.CutPrefix(name, start+"/"); ok {
-							below = rest
-						}
-					}
+					below := pathBelow(args, name) // as in MinIO's client, the conditions see only this part
 					switch {
 					// --ignore applies to the whole path and to the path below an argument.
 					case !wanted(below, entry{o.Size, o.LastModified}), matchesEitherPath(ignored, name, args):
@@ -150,6 +143,17 @@ func (s *session) newFindCommand() *cobra.Command {
 	f.StringVar(&program, "exec", "",
 		"run a `command` for each object; {} is its path, {base} its name, and {dir} its folder")
 	return cmd
+}
+
+// pathBelow returns the part of name below the last argument that contains it: a.jpg for store/photos/a.jpg and the
+// argument store/photos. An argument with a slash at its end does not match. Without a match, it returns all of name.
+func pathBelow(args []string, name string) string {
+	for _, start := range slices.Backward(args) {
+		if rest, ok := strings.CutPrefix(name, start+"/"); ok {
+			return rest
+		}
+	}
+	return name
 }
 
 // matchesEitherPath reports whether a pattern matches the whole path, or its part below one of the folders. So --ignore

@@ -287,18 +287,27 @@ func (s *session) source(p string) (folder, error) {
 // for a folder, even if an object has the same name.
 func (s *session) statFile(ctx context.Context, p string) (e entry, isFile bool, err error) {
 	f, name, err := s.split(p)
-	b, remote := f.(objects)
-	// split returns no name for a folder. b.key is empty for a whole bucket, and for any local path.
-	isBucketOrLocalFolder := b.key == "" && name == ""
-	if err != nil || isBucketOrLocalFolder {
+	if err != nil {
 		return e, false, err
 	}
-	if !remote {
-		info, err := os.Stat(p)
-		if err != nil {
-			return e, false, err
-		}
-		return entry{info.Size(), info.ModTime()}, true, nil
+	if b, remote := f.(objects); remote {
+		return b.statFile(ctx, name)
+	}
+	if name == "" { // a local folder
+		return e, false, nil
+	}
+	info, err := os.Stat(p)
+	if err != nil {
+		return e, false, err
+	}
+	return entry{info.Size(), info.ModTime()}, true, nil
+}
+
+// statFile returns the size and the date of the object with this name in the folder b. isFile is false if the name is
+// that of a subfolder, even if an object has it too. The name "" stands for b itself.
+func (b objects) statFile(ctx context.Context, name string) (e entry, isFile bool, err error) {
+	if b.key == "" && name == "" { // the whole bucket
+		return e, false, nil
 	}
 	below := minio.ListObjectsOptions{Prefix: strings.TrimSuffix(b.key+name, "/") + "/", Recursive: true, MaxKeys: 1}
 	for first := range b.ListObjectsIter(ctx, b.bucket, below) {
@@ -306,7 +315,7 @@ func (s *session) statFile(ctx context.Context, p string) (e entry, isFile bool,
 	}
 	if name == "" {
 		// The path ends with a slash, but has nothing below it. checkEmptySource returns the error for that.
-		return e, false, checkEmptySource(f)
+		return e, false, checkEmptySource(b)
 	}
 	info, err := b.StatObject(ctx, b.bucket, b.key+name, minio.StatObjectOptions{})
 	return entry{info.Size, info.LastModified}, err == nil, err

@@ -175,11 +175,10 @@ func (s *session) newRuleRemoveCommand() *cobra.Command {
 	var id string
 	var all, force bool
 	cmd := s.bucketCommand("rm ALIAS/BUCKET", "Remove rules", func(ctx context.Context, t target) error {
-		isValid := id != ""
-		if all {
-			isValid = force && id == ""
-		}
-		if !isValid {
+		removesOne := id != "" && !all
+		removesAll := id == "" && all
+		isAllConfirmed := removesAll && force
+		if !removesOne && !isAllConfirmed {
 			return errors.New("expected --id, or --all with --force")
 		}
 		c, err := readRules(ctx, t)

@@ -114,9 +114,10 @@ func (s *session) mirror(ctx context.Context, from, to folder, m *mirroring) err
 		if !wanted(name, e) {
 			return nil
 		}
-		switch err := files.claim(to, name); { // fails if two keys, such as a/b and a//b, would be one local file
-		case err != nil:
+		if err := files.claim(to, name); err != nil { // two keys, such as a/b and a//b, would be one local file
 			return err
+		}
+		switch {
 		case blocked[nameIn(to, name)] != nil:
 			return blocked[nameIn(to, name)]
 		case exists && !m.isOutdated(old, e):
@@ -143,13 +144,7 @@ func (s *session) mirror(ctx context.Context, from, to folder, m *mirroring) err
 		}
 	}
 	if m.remove {
-		// If each folder encloses the other, they have the same path.
-		sourceIsInTarget := encloses(to, from, "") && !encloses(from, to, "")
-		if sourceIsInTarget { // the files of the source itself are not extra ones
-			maps.DeleteFunc(inTarget, func(name string, _ entry) bool {
-				return encloses(from, to, name) && mayBeOneStore(ctx, to, from, name)
-			})
-		}
+		spareSource(ctx, from, to, inTarget)
 		if err := s.removeExtra(ctx, to, inTarget, m); err != nil {
 			return err
 		}
@@ -243,6 +238,18 @@ func entries(ctx context.Context, f folder) (map[string]entry, error) {
 	return all, err
 }
 
+// spareSource keeps --remove from deleting the source if that lies inside of the target, as in "mirror a/b a". It takes
+// the source's own files out of extra.
+func spareSource(ctx context.Context, from, to folder, extra map[string]entry) {
+	// If each folder encloses the other, they have the same path.
+	sourceIsInTarget := encloses(to, from, "") && !encloses(from, to, "")
+	if sourceIsInTarget {
+		maps.DeleteFunc(extra, func(name string, _ entry) bool {
+			return encloses(from, to, name) && mayBeOneStore(ctx, to, from, name)
+		})
+	}
+}
+
 // removeExtra deletes the files that the source does not have, except excluded ones.
 func (s *session) removeExtra(ctx context.Context, to folder, extra map[string]entry, m *mirroring) error {
 	// Of the conditions, only --exclude applies here, and not the ages.
@@ -251,16 +258,15 @@ func (s *session) removeExtra(ctx context.Context, to folder, extra map[string]e
 		return err
 	}
 	for _, name := range slices.Sorted(maps.Keys(extra)) {
-		done := "Removed"
-		switch {
-		case !wanted(name, extra[name]):
+		if !wanted(name, extra[name]) {
 			continue
-		case m.dryRun:
-			done = "Would remove"
-		default:
+		}
+		done := "Would remove"
+		if !m.dryRun {
 			if err := to.remove(ctx, name); err != nil {
 				return err
 			}
+			done = "Removed"
 		}
 		if err := s.printf("%s `%s/%s`.\n", done, strings.TrimRight(to.String(), "/"), name); err != nil {
 			return err

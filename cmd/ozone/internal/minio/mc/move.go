@@ -26,29 +26,34 @@ func (s *session) newMoveCommand() *cobra.Command {
 					return s.moveFolder(ctx, args[0], args[1])
 				}
 			}
-			from, name, err := s.split(args[0])
-			if err != nil {
-				return err
-			}
-			if name == "" {
-				return errors.New("it is a folder; move it with --recursive")
-			}
-			const mustBeFolder = false
-			to, newName, err := s.destination(ctx, args[1], name, mustBeFolder)
-			if err != nil {
-				return err
-			}
-			// A move onto itself would delete the only copy. Equal paths are harmless only in two different stores.
-			if same(from, name, to, newName) && mayBeOneStore(ctx, from, to, name) {
-				return errors.New("source and target are the same" + unlessTwoStores)
-			}
-			if err := s.copy(ctx, from, name, to, newName, minio.PutObjectOptions{}); err != nil {
-				return err
-			}
-			return from.remove(ctx, name)
+			return s.moveFile(ctx, args[0], args[1])
 		})
 	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "move folders")
 	return cmd
+}
+
+// moveFile copies one file or object, and then deletes the original.
+func (s *session) moveFile(ctx context.Context, source, targetPath string) error {
+	from, name, err := s.split(source)
+	if err != nil {
+		return err
+	}
+	if name == "" {
+		return errors.New("it is a folder; move it with --recursive")
+	}
+	const mustBeFolder = false
+	to, newName, err := s.destination(ctx, targetPath, name, mustBeFolder)
+	if err != nil {
+		return err
+	}
+	// A move onto itself would delete the only copy. Equal paths are harmless only in two different stores.
+	if same(from, name, to, newName) && mayBeOneStore(ctx, from, to, name) {
+		return errors.New("source and target are the same" + unlessTwoStores)
+	}
+	if err := s.copy(ctx, from, name, to, newName, minio.PutObjectOptions{}); err != nil {
+		return err
+	}
+	return from.remove(ctx, name)
 }
 
 // moveFolder moves everything in a folder. Each file is deleted when it has been copied.

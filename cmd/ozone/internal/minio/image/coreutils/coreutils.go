@@ -42,8 +42,10 @@ func Run(name string, args []string) (code int, ok bool) {
 	if err == nil {
 		err = run(f.Args())
 	}
-	// A program can return an exit code as its error, which needs no message. Without an error, code is 0.
-	if code, ok := errors.AsType[exitCode](err); ok || err == nil {
+	if err == nil {
+		return 0, true
+	}
+	if code, ok := errors.AsType[exitCode](err); ok { // such an error needs no message
 		return int(code), true
 	}
 	fmt.Fprintf(os.Stderr, "%s: %v\n", name, err)

@@ -225,21 +225,15 @@ func tr(f *pflag.FlagSet) func([]string) error {
 		if isWrongCount || sets[len(sets)-1] == "" {
 			return errUsage
 		}
-		from := expandSet(sets[0])
-		to := expandSet(sets[len(sets)-1])
-		if *others {
-			from = matching(func(c byte) bool { return !slices.Contains(expandSet(sets[0]), c) })
-		}
-		if len(sets) == 1 { // nothing is replaced, and -s uses the first set after -c
-			to = from
-		}
+		from, to := expandSets(sets, *others)
 		in := bufio.NewReader(os.Stdin)
 		out := bufio.NewWriter(os.Stdout)
 		last := -1 // the previous byte of the output; none yet
 		for c, err := in.ReadByte(); err == nil; c, err = in.ReadByte() {
-			if i := bytes.LastIndexByte(from, c); i >= 0 && *deletes {
-				continue
-			} else if i >= 0 {
+			if i := bytes.LastIndexByte(from, c); i >= 0 {
+				if *deletes {
+					continue
+				}
 				c = to[min(i, len(to)-1)] // a shorter second set is padded with its last byte
 			}
 			maySqueeze := *squeezes && int(c) == last
@@ -251,6 +245,20 @@ func tr(f *pflag.FlagSet) func([]string) error {
 		}
 		return out.Flush()
 	}
+}
+
+// expandSets returns the bytes that tr replaces, and their replacements. With complement, from has all bytes outside of
+// the first set. With a single set, each byte is its own replacement.
+func expandSets(sets []string, complement bool) (from, to []byte) {
+	first := expandSet(sets[0])
+	from = first
+	if complement {
+		from = matching(func(c byte) bool { return !slices.Contains(first, c) })
+	}
+	if len(sets) == 1 {
+		return from, from
+	}
+	return from, expandSet(sets[1])
 }
 
 // expandSet returns the bytes of a set of tr, which may have escapes, ranges, and classes such as [:upper:].

@@ -89,11 +89,10 @@ func resolve(name string) (string, error) {
 	return path.Join(dir, last), err
 }
 
-// date prints the present time, in the format of its optional argument, such as +%Y-%m-%d. Each placeholder is
-// translated to Go's layout, and an unknown one is an error.
+// date prints the present time, in the format of its optional argument, such as +%Y-%m-%d.
 func date(f *pflag.FlagSet) func([]string) error {
 	utc := f.BoolP("utc", "u", false, "")
-	return prints(0, 1, func(args []string) (_ string, err error) {
+	return prints(0, 1, func(args []string) (string, error) {
 		now := time.Now()
 		if *utc {
 			now = now.UTC()
@@ -106,20 +105,27 @@ func date(f *pflag.FlagSet) func([]string) error {
 		if !ok {
 			return "", errUsage
 		}
-		layouts := map[byte]string{
-			'Y': "2006", 'y': "06", 'm': "01", 'b': "Jan", 'd': "02", 'e': "_2", 'a': "Mon", 'H': "15", 'M': "04",
-			'S': "05", 'F': time.DateOnly, 'T': time.TimeOnly, 'z': "-0700", 'Z': "MST", '%': "%",
-		}
-		text := regexp.MustCompile("%.").ReplaceAllStringFunc(format, func(item string) string {
-			if item == "%s" {
-				return strconv.FormatInt(now.Unix(), 10)
-			} else if layouts[item[1]] == "" {
-				err = errUsage
-			}
-			return now.Format(layouts[item[1]])
-		})
-		return text, err
+		return formatDate(now, format)
 	})
+}
+
+// formatDate replaces the placeholders of a format such as %Y-%m-%d. An unknown placeholder is an error.
+func formatDate(t time.Time, format string) (text string, err error) {
+	layouts := map[byte]string{
+		'Y': "2006", 'y': "06", 'm': "01", 'b': "Jan", 'd': "02", 'e': "_2", 'a': "Mon", 'H': "15", 'M': "04",
+		'S': "05", 'F': time.DateOnly, 'T': time.TimeOnly, 'z': "-0700", 'Z': "MST", '%': "%",
+	}
+	text = regexp.MustCompile("%.").ReplaceAllStringFunc(format, func(placeholder string) string {
+		if placeholder == "%s" { // Go has no layout for the Unix time
+			return strconv.FormatInt(t.Unix(), 10)
+		}
+		layout, known := layouts[placeholder[1]]
+		if !known {
+			err = errUsage
+		}
+		return t.Format(layout)
+	})
+	return text, err
 }
 
 // expr prints the value of an expression such as "1 + 2". It has only the operators for whole numbers, so that it can
