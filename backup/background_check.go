@@ -64,7 +64,7 @@ func (s *Service) noteCheck(w *Writer, ended *check) error {
 	}
 	if len(c.Damage) == 0 {
 		s.updateStatus(func() {
-			s.verified = w.verified
+			s.verifiedAt = w.verifiedAt
 			s.oldest = cmp.Or(c.Oldest, s.oldest)
 		})
 		return nil

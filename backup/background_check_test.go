@@ -46,8 +46,8 @@ func (f *fixture) stepInTime(s *Service) error {
 	f.index++
 	began := time.Now()
 	err := s.step(f.t.Context(), f.t.Context())
-	if took := time.Since(began); took > time.Minute || f.w.index != f.index {
-		f.t.Errorf("after %v, the backup is at %d of %d: %v", took, f.w.index, f.index, err)
+	if took := time.Since(began); took > time.Minute || f.w.lastIndex != f.index {
+		f.t.Errorf("after %v, the backup is at %d of %d: %v", took, f.w.lastIndex, f.index, err)
 	}
 	return err
 }
@@ -68,8 +68,8 @@ func TestPointsContinueDuringUpkeep(t *testing.T) {
 						time.Sleep(pause)
 					}
 				}
-				if link.delayed.Load() == 0 || time.Since(s.verified) > 2*day {
-					t.Errorf("%d requests were slow, and the last check was at %v", link.delayed.Load(), s.verified)
+				if link.delayed.Load() == 0 || time.Since(s.verifiedAt) > 2*day {
+					t.Errorf("%d requests were slow, and the last check was at %v", link.delayed.Load(), s.verifiedAt)
 				}
 				f.wantBlocks(1)
 			})

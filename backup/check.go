@@ -36,17 +36,17 @@ func (w *Writer) CheckDue() bool {
 	if time.Since(w.checkBegan).Abs() < pause { // Abs, because the clock may have been set back
 		return false
 	}
-	checkFailed := w.verified.Before(w.checkBegan)
-	mayNeedPruning := w.lastRoundFailed && !w.last.Time.IsZero()
+	checkFailed := w.verifiedAt.Before(w.checkBegan)
+	mayNeedPruning := w.lastRoundFailed && !w.lastPoint.Time.IsZero()
 	if checkFailed || mayNeedPruning {
 		return true
 	}
 	if w.header.Index == 0 { // there is no chain to continue, so a base comes first
 		return false
 	}
-	hasUnverifiedPoint := w.verified.Before(w.last.Time) && !w.last.InFuture()
+	hasUnverifiedPoint := w.verifiedAt.Before(w.lastPoint.Time) && !w.lastPoint.InFuture()
 	chainEndsUnverified := hasUnverifiedPoint && time.Since(w.chainBegan()) >= period
-	return chainEndsUnverified || time.Since(w.verified).Abs() > period
+	return chainEndsUnverified || time.Since(w.verifiedAt).Abs() > period
 }
 
 func (w *Writer) checkPeriod() time.Duration { return min(day, w.keep/4) }
@@ -59,7 +59,7 @@ type check struct {
 	store      Store
 	repo       *backend.Backend
 	keep       time.Duration
-	last       Point
+	lastPoint  Point
 	knownSince time.Time
 	packs      []*backuppb.Pack // only their names and sizes are read
 	incomplete bool             // the last point is known to need a damaged file
@@ -74,7 +74,7 @@ type check struct {
 // Check verifies the newest point: that all its files exist, that its metadata can be
 // read, and a sample of its packs. If nothing is damaged or hidden, it prunes the backup.
 func (w *Writer) Check(ctx context.Context) (Checked, error) {
-	if w.last.Time.IsZero() {
+	if w.lastPoint.Time.IsZero() {
 		return Checked{}, nil
 	}
 	c := w.beginCheck()
@@ -87,8 +87,8 @@ func (w *Writer) beginCheck() *check {
 	// Each check reads many packs, so the pause doubles until endCheck resets it after a success.
 	w.checkPause = min(max(2*w.checkPause, 30*time.Second), day)
 	w.checking = true
-	return &check{store: w.store, repo: w.repo, keep: w.keep, last: w.last, knownSince: w.knownSince,
-		packs: slices.Clone(w.catalog.packs), incomplete: w.damaged}
+	return &check{store: w.store, repo: w.repo, keep: w.keep, lastPoint: w.lastPoint, knownSince: w.knownSince,
+		packs: slices.Clone(w.catalog.packs), incomplete: w.pointDamaged}
 }
 
 // endCheck takes over the results of a check that has run.
@@ -96,10 +96,10 @@ func (w *Writer) endCheck(c *check) (Checked, error) {
 	w.checking = false
 	c.renewal.record()
 	if len(c.Damage) > 0 {
-		w.doWithout(c.damaged)
+		w.dropDamaged(c.damaged)
 	}
 	if c.passed {
-		w.verified = time.Now()
+		w.verifiedAt = time.Now()
 		if !w.lastRoundFailed { // failing rounds make a check due all the time, so the pause must keep growing then
 			w.checkPause = 0
 		}
@@ -118,7 +118,7 @@ func (c *check) run(ctx context.Context) {
 // verifyAndPrune reads the metadata of the last point and a sample of its packs. It prunes, and sets c.passed, only if
 // nothing is damaged or hidden.
 func (c *check) verifyAndPrune(ctx context.Context) (err error) {
-	if c.MendedKeys, err = c.repo.MendKey(ctx, c.last.Name()); err != nil {
+	if c.MendedKeys, err = c.repo.MendKey(ctx, c.lastPoint.Name()); err != nil {
 		return err
 	}
 	files, packsErr := c.repo.List(ctx, packsFolder)
@@ -128,7 +128,7 @@ func (c *check) verifyAndPrune(ctx context.Context) (err error) {
 	}
 	metadata, err := c.verifyChain(ctx, points)
 	if err == nil {
-		err = c.read(ctx, slices.Concat(c.sample(files), metadata))
+		err = c.findDamage(ctx, slices.Concat(c.sample(files), metadata))
 	}
 	// The errors of the listings can only be ErrHidden by now. Hidden files allow verifying, but not pruning.
 	if err = cmp.Or(err, pointsErr, packsErr); err != nil {
@@ -152,17 +152,17 @@ func (c *check) verifyAndPrune(ctx context.Context) (err error) {
 // verifyChain reads the Writer's last point and the earlier points of its chain. It records damage in c.Damage, and
 // returns the metadata files of the intact points, for the caller to verify.
 func (c *check) verifyChain(ctx context.Context, points []Point) ([]*backuppb.Pack, error) {
-	newest, err := c.store.checkOwner(ctx, c.repo, points, withoutBlocks)
+	newest, err := c.store.loadNewestAsOwner(ctx, c.repo, points, withoutBlocks)
 	if err != nil {
 		return nil, err
 	}
-	if newest != nil && newest.Name() == c.last.Name() {
+	if newest != nil && newest.Name() == c.lastPoint.Name() {
 		return newest.Metadata(), nil
 	}
 	// Our point is not the newest intact one: it is missing or damaged, or a round has added another meanwhile.
-	own := slices.IndexFunc(points, func(p Point) bool { return p.Name() == c.last.Name() })
+	own := slices.IndexFunc(points, func(p Point) bool { return p.Name() == c.lastPoint.Name() })
 	if own < 0 {
-		c.Damage = append(c.Damage, fmt.Errorf("%s/%s is %w", c.repo, c.last.Name(), backend.ErrDamaged))
+		c.Damage = append(c.Damage, fmt.Errorf("%s/%s is %w", c.repo, c.lastPoint.Name(), backend.ErrDamaged))
 		return nil, nil
 	}
 	intact, err := load(ctx, c.repo, points, points[own], withoutBlocks)
@@ -189,8 +189,9 @@ func (c *check) sample(listed backend.Files) (sample []*backuppb.Pack) {
 	return sample
 }
 
-// read notes which of the files are damaged. It reads one at a time, because rounds need the memory and the link too.
-func (c *check) read(ctx context.Context, files []*backuppb.Pack) error {
+// findDamage notes which of the files are damaged. It reads one at a time, because rounds need the memory and the
+// link too.
+func (c *check) findDamage(ctx context.Context, files []*backuppb.Pack) error {
 	c.damaged = map[string]error{}
 	for _, f := range files {
 		if _, err := c.repo.ReadAll(ctx, f.Name, int64(f.Size)); errors.Is(err, backend.ErrDamaged) {

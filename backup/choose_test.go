@@ -76,7 +76,7 @@ func TestWrongClockMisdatesNoLaterPoint(t *testing.T) {
 	u, w := newUnreliable(t, testenv.FastTempDir(t))
 	u.ahead = 365 * day
 	h := ombackup.Header{Time: time.Now().Add(u.ahead)}
-	wrong := w.next(h)
+	wrong := w.nextPoint(h)
 	must(t, writePoint(t.Context(), u.repo, wrong.Name(), &backuppb.Point{Cluster: "c"}, time.Time{}))
 	w.advanceTo(wrong, nil, h)
 	for number := range 2 {
@@ -85,8 +85,8 @@ func TestWrongClockMisdatesNoLaterPoint(t *testing.T) {
 		points, err := Points(t.Context(), u.repo)
 		must(t, err)
 		p := points[len(points)-1]
-		if p.Name() != w.last.Name() {
-			t.Errorf("the last point is %s, want %s", p.Name(), w.last.Name())
+		if p.Name() != w.lastPoint.Name() {
+			t.Errorf("the last point is %s, want %s", p.Name(), w.lastPoint.Name())
 		}
 		if p.InFuture() {
 			t.Errorf("the last point is dated %v, want no date in the future", p.Time)

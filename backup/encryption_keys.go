@@ -86,13 +86,13 @@ type keySearch struct {
 	checkedUpTo uint64    // an index of om's log
 	chain       chain     // that was current at that index
 	missing     error     // what a later search has found
-	next        time.Time // until then, that finding stands
+	retryAt     time.Time // until then, that finding stands
 }
 
 // checkKeys fails if a restore would lack an encryption key. It tries the keys of the objects that have changed. After
 // a base, it tries all of them, because om may have returned to an earlier index.
 func (s *Service) checkKeys(ctx context.Context, current chain) error {
-	if time.Now().Before(s.keys.next) { // a recent search has found a key missing, and that result still stands
+	if time.Now().Before(s.keys.retryAt) { // a recent search has found a key missing, and that result still stands
 		return s.keys.missing
 	}
 	began := time.Now()
@@ -104,7 +104,7 @@ func (s *Service) checkKeys(ctx context.Context, current chain) error {
 	if isMissingKey(err) {
 		// The same rows must be searched until the key is back. The pause limits that to a tenth of the time.
 		s.keys.missing = err
-		s.keys.next = time.Now().Add(searchRest * time.Since(began))
+		s.keys.retryAt = time.Now().Add(searchRest * time.Since(began))
 		s.keys.checkedUpTo = after
 		s.updateStatus(func() { s.completeUpTo = time.Time{} })
 	}

@@ -17,9 +17,9 @@ import (
 
 // needs holds the files that restore points need. It is kept while rounds fail, so that each point is read once.
 type needs struct {
-	read    map[string]bool
-	files   map[string]bool
-	unknown stamp // a point of this chain cannot be read, and may need any file that is not of a later chain
+	pointsRead map[string]bool
+	files      map[string]bool
+	unknown    stamp // a point of this chain cannot be read, and may need any file that is not of a later chain
 }
 
 func (n *needs) includes(name string) bool { return n.files[name] || stampIn(name) <= n.unknown }
@@ -27,7 +27,7 @@ func (n *needs) includes(name string) bool { return n.files[name] || stampIn(nam
 // update adds the files that new restore points need to n.files. It repeats until a listing shows no further points.
 func (n *needs) update(ctx context.Context, repo *backend.Backend) error {
 	points, err := Points(ctx, repo)
-	points = slices.DeleteFunc(points, func(p Point) bool { return n.read[p.Name()] })
+	points = slices.DeleteFunc(points, func(p Point) bool { return n.pointsRead[p.Name()] })
 	if err != nil || len(points) == 0 {
 		return err
 	}
@@ -42,7 +42,7 @@ func (n *needs) update(ctx context.Context, repo *backend.Backend) error {
 		for _, f := range slices.Concat(file.GetPacks(), file.GetMetadata()) {
 			n.files[f.Name] = true
 		}
-		n.read[p.Name()] = true
+		n.pointsRead[p.Name()] = true
 	}
 	return n.update(ctx, repo)
 }
@@ -60,16 +60,16 @@ func (w *Writer) freeUnneeded(ctx context.Context) (freed bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if err := w.spareUseful(ctx, files); err != nil {
+	if err := w.excludeUsefulPacks(ctx, files); err != nil {
 		return false, err
 	}
 	if w.needs == nil {
-		w.needs = &needs{read: map[string]bool{}, files: map[string]bool{}}
+		w.needs = &needs{pointsRead: map[string]bool{}, files: map[string]bool{}}
 	}
 	if err := w.needs.update(ctx, w.repo); err != nil {
 		return false, err
 	}
-	if !w.last.Time.IsZero() && !w.needs.read[w.last.Name()] { // the listing cannot be trusted
+	if !w.lastPoint.Time.IsZero() && !w.needs.pointsRead[w.lastPoint.Name()] { // the listing cannot be trusted
 		return false, errUnlisted
 	}
 	maps.DeleteFunc(files, func(name string, _ []int64) bool { return w.needs.includes(name) })
@@ -87,9 +87,9 @@ func (w *Writer) freeUnneeded(ctx context.Context) (freed bool, err error) {
 	return freed, nil
 }
 
-// spareUseful removes the useful packs from files, the candidates for deletion. A pack is useful if the next point
-// needs more than two thirds of its bytes, which is the limit of Writer.retire.
-func (w *Writer) spareUseful(ctx context.Context, files backend.Files) error {
+// excludeUsefulPacks takes the useful packs out of files, the candidates for deletion. A pack is useful if the next
+// point needs more than two thirds of its bytes, which is the limit of Writer.retire.
+func (w *Writer) excludeUsefulPacks(ctx context.Context, files backend.Files) error {
 	return w.withChanges(ctx, func(_ ombackup.Header, blocks []ombackup.BlockPage, _ io.Reader) error {
 		live := map[*backuppb.Pack]uint64{}
 		for at := range w.catalog.listed(blocks) {
@@ -108,7 +108,7 @@ func (w *Writer) spareUseful(ctx context.Context, files backend.Files) error {
 func (w *Writer) forgetPacks(files backend.Files) {
 	w.catalog = w.catalog.without(func(p *backuppb.Pack) bool { return files[p.Name] != nil })
 	w.endChain()
-	w.unsaved = 0
+	w.newPacks = 0
 	w.packs.Store(new(w.catalog.packs))
 	w.repo.Forget(files)
 }

@@ -28,7 +28,7 @@ func (f *fixture) limitPacks(limit int) {
 func TestFullRepositoryFreesWhatNoPointNeeds(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		f := newFixture(t)
-		f.w.locks, f.w.packSize = false, 1 // a pack for each block
+		f.w.hasLocks, f.w.packSize = false, 1 // a pack for each block
 		f.limitPacks(5)
 		must(t, f.round(1))
 		must(t, f.round(2))

@@ -27,8 +27,9 @@ type heartbeat struct {
 	written time.Time
 }
 
-// startHeartbeats keeps a heartbeat in the repository whenever the backup is late, until stop is called. The first one
-// is due after one and a half intervals at most, and a restored store waits for two.
+// startHeartbeats shows a restored copy that this store still runs, even while it makes no restore points. Until stop
+// is called, it keeps a heartbeat file in the repository whenever the backup is late. The first heartbeat is due
+// within one and a half intervals, because the copy takes two silent intervals for a stop.
 func (s *Service) startHeartbeats(ctx context.Context) (stop func()) {
 	var h heartbeat
 	// The backup counts as late one period after its interval, and the loop may need another period to notice that. A
@@ -87,8 +88,9 @@ func (h *heartbeat) remove(ctx context.Context) {
 // progressWatch has the time at which a restored store first saw each progress file, by repository and name.
 type progressWatch map[string]map[string]time.Time
 
-// silenceLeft returns how much longer no new progress file must appear in a repository before its writer counts as
-// stopped. The age of a file counts from the call that first saw the file.
+// silenceLeft returns how long to wait until the writer of a repository counts as stopped. A busy writer keeps adding
+// progress files, so the newest one must reach the age heartbeatSilence. A file's age counts from the call that first
+// saw it.
 func (w progressWatch) silenceLeft(ctx context.Context, repo *backend.Backend) (left time.Duration, _ error) {
 	files, err := repo.List(ctx, progressFolder)
 	if err != nil {

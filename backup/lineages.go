@@ -45,15 +45,18 @@ func LastPoints(ctx context.Context, repo *backend.Backend, points []Point) (las
 	return last, err
 }
 
-// supersededBy returns, for each older lineage, the last serial number that the next point supersedes. A restored store
-// supersedes the points that its restore has seen. A store with recovered metadata supersedes its own earlier points.
+// supersededBy says which points of older lineages the next point replaces, so that a restore can pass them over.
+// The result maps the recovery number of a lineage to the serial number of its last replaced point.
+//
+// A lineage begins in one of two ways. After a restore, it replaces the points that the restore has seen. After a
+// recovery of om's metadata, it replaces the store's own earlier points.
 func (w *Writer) supersededBy(next Point, restored *ompb.RestoreInfo) map[uint64]uint64 {
 	serials := map[uint64]uint64{}
 	beganWithRestore := restored != nil && restored.Recovery == next.chain.recovery
 	if !beganWithRestore { // keep what the last point supersedes, and add that point if a recovery has followed it
 		maps.Copy(serials, w.supersedes)
-		if !sameLineage(w.last, next) {
-			serials[w.last.chain.recovery] = w.last.serial
+		if !sameLineage(w.lastPoint, next) {
+			serials[w.lastPoint.chain.recovery] = w.lastPoint.serial
 		}
 		return serials
 	}
@@ -100,8 +103,8 @@ func (w *Writer) noticeSuccessor(ctx context.Context) error {
 	for _, name := range folders {
 		number, _, _ := strings.Cut(name, "-")
 		recovery, err := strconv.ParseUint(number, 10, 64)
-		isYounger := err == nil && recovery > w.last.chain.recovery
-		if isYounger && !w.examined[name] {
+		isYounger := err == nil && recovery > w.lastPoint.chain.recovery
+		if isYounger && !w.examinedChains[name] {
 			younger = append(younger, name)
 		}
 	}
@@ -113,11 +116,11 @@ func (w *Writer) noticeSuccessor(ctx context.Context) error {
 	if backend.UnlessHidden(err) != nil {
 		return err
 	}
-	if _, err := w.store.checkOwner(ctx, w.repo, points, withoutBlocks); err != nil {
+	if _, err := w.store.loadNewestAsOwner(ctx, w.repo, points, withoutBlocks); err != nil {
 		return err
 	}
 	for _, name := range younger {
-		w.examined[name] = true
+		w.examinedChains[name] = true
 	}
 	return nil
 }
@@ -216,8 +219,9 @@ func unchangedLastPoints(ctx context.Context, repo *backend.Backend, restored *o
 	return last, nil
 }
 
-// checkNoPointFollows fails unless the writer of each last point has stopped, or its next point is overdue. Without a
-// schedule no point is ever overdue, so only a younger lineage shows that such a writer has been replaced.
+// checkNoPointFollows fails if a store may still add a restore point. last has the last point of each lineage, the
+// youngest at the end. A writer counts as gone if it made its point at a shutdown, or has been silent for two
+// intervals. "ozone backup run" has no interval, so it counts as gone only if a younger lineage follows.
 //
 // silent is how long no point has been added. This process measures that time, because the writer's clock may be wrong.
 func checkNoPointFollows(ctx context.Context, repo *backend.Backend, last []Point, silent time.Duration) error {

@@ -14,7 +14,7 @@ import (
 
 // lockUntil returns until when a new file is locked, or the zero time.
 func (w *Writer) lockUntil() time.Time {
-	if !w.locks {
+	if !w.hasLocks {
 		return time.Time{}
 	}
 	// Later points need the file too. The reserve of one retention period makes renewals rare.
@@ -41,7 +41,7 @@ func (w *Writer) forgetForeignLocks(ctx context.Context) error {
 // renewLocks makes sure that the key and the packs of a new base stay locked while the points of its chain are kept.
 // In a continuous backup, the last check has normally left no pack to renew.
 func (w *Writer) renewLocks(ctx context.Context, packs []*backuppb.Pack) error {
-	if !w.locks {
+	if !w.hasLocks {
 		return nil
 	}
 	if err := w.forgetForeignLocks(ctx); err != nil {
@@ -66,7 +66,7 @@ func (w *Writer) dueLocks(packs []*backuppb.Pack, within time.Duration) renewal 
 	// A new lock lasts two retention periods. It is too short for a base once half a period has passed.
 	needed := r.until.Add(within - w.keep/2)
 	for _, p := range packs {
-		if w.locks && p.LockedUntilNs < needed.UnixNano() {
+		if w.hasLocks && p.LockedUntilNs < needed.UnixNano() {
 			r.packs = append(r.packs, p)
 			r.done = append(r.done, false)
 		}

@@ -31,8 +31,8 @@ func (w *Writer) allInUse(ctx context.Context, pieces []wanted) bool {
 	})
 }
 
-// retryLost makes the next point a base if a lost piece is readable again or is not needed any more. Only a
-// base lists old blocks.
+// retryLost tries a random sample of the pieces that the newest point lacks. If one is readable again or was deleted,
+// it makes the next point a base. Only a base looks at old blocks again, and so can be complete.
 func (w *Writer) retryLost(ctx context.Context) {
 	for range min(len(w.lost), lostTried) {
 		p := w.lost[rand.IntN(len(w.lost))]
@@ -52,8 +52,8 @@ func (w *Writer) retryLost(ctx context.Context) {
 	}
 }
 
-// incomplete returns an error if the newest point lacks blocks.
-func (w *Writer) incomplete() error {
+// checkComplete returns an error if the newest point lacks blocks.
+func (w *Writer) checkComplete() error {
 	if len(w.lost) == 0 {
 		return nil
 	}

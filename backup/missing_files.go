@@ -40,7 +40,7 @@ func (w *Writer) confirmFiles(ctx context.Context) error {
 		listing, cancel = context.WithTimeout(ctx, lastRoundTimeout/3)
 		defer cancel()
 	}
-	files, err := w.repo.Inventory(listing, w.last.Name(), packsFolder, pointsFolder)
+	files, err := w.repo.Inventory(listing, w.lastPoint.Name(), packsFolder, pointsFolder)
 	if listing.Err() != nil { // if only the time for the listing is up, the cheap check must do
 		return cmp.Or(ctx.Err(), w.noticeSuccessor(ctx))
 	} else if err != nil {
@@ -51,7 +51,7 @@ func (w *Writer) confirmFiles(ctx context.Context) error {
 	w.sinceListing = 0
 	points := pointsAmong(files)
 	// A newest point of another lineage suggests a successor: a restored copy of this store that writes here too.
-	if len(points) > 0 && !sameLineage(points[len(points)-1], w.last) {
+	if len(points) > 0 && !sameLineage(points[len(points)-1], w.lastPoint) {
 		if err := w.noticeSuccessor(ctx); err != nil {
 			return err
 		}
@@ -84,7 +84,7 @@ func (w *Writer) dropUnlisted(ctx context.Context, files backend.Files) error {
 	for _, f := range missing {
 		damaged[f.Name] = err
 	}
-	w.doWithout(damaged)
+	w.dropDamaged(damaged)
 	return damageFound(err, len(missing))
 }
 

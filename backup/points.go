@@ -63,7 +63,7 @@ const noParent = "first"
 // Point is a restore point: the state of the store at one time. It holds only what a listing of the files reveals.
 type Point struct {
 	Time   time.Time // by the clock of the writer, which may have been wrong
-	serial uint64    // orders the points of a lineage; see Writer.next
+	serial uint64    // orders the points of a lineage; see Writer.nextPoint
 	chain  chain
 	number int   // within the chain; the base is 0
 	size   int64 // of the file

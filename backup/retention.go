@@ -149,7 +149,7 @@ func (c *check) oldestNeededBase(ctx context.Context, points []Point) (Point, er
 			continue
 		}
 		// Everything before the result is pruned, so it must be readable, and not follow the chain that was verified.
-		if p.chain.start <= c.last.chain.start && c.decrypts(ctx, p) {
+		if p.chain.start <= c.lastPoint.chain.start && c.decrypts(ctx, p) {
 			return p, nil
 		}
 	}
@@ -186,7 +186,7 @@ func expired(points []Point, now time.Time, waited, keep time.Duration) []Point 
 // pruneChains deletes the chains that end before a base. Each chain is deleted newest point first, so that
 // a partly deleted chain can still be restored.
 func (c *check) pruneChains(ctx context.Context, points []Point, base Point) ([]Point, error) {
-	stays := map[chain]bool{c.last.chain: true}
+	stays := map[chain]bool{c.lastPoint.chain: true}
 	for _, p := range points {
 		// A point made by a clone, or by the original of a restored store, may be newer than its sort order suggests.
 		hasLaterDate := p.Time.After(base.Time) && !p.InFuture()

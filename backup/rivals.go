@@ -49,7 +49,7 @@ func (r *rivals) cloneWarning() error {
 func (w *Writer) noticeRivals(ctx context.Context, points []Point) error {
 	r := &w.rivals
 	for _, p := range points {
-		if !sameLineage(p, w.last) || r.junk[p] {
+		if !sameLineage(p, w.lastPoint) || r.junk[p] {
 			continue
 		}
 		if last, known := r.known[p.chain]; known && p.number <= last.number {
@@ -78,7 +78,7 @@ func (w *Writer) noticeRivals(ctx context.Context, points []Point) error {
 // even if nothing has changed. Two running clones would do so in turns, so they wait for shortestChain in between.
 func (w *Writer) confirmNewest() error {
 	r := &w.rivals
-	if comparePoints(r.newest, w.last) <= 0 {
+	if comparePoints(r.newest, w.lastPoint) <= 0 {
 		return nil
 	}
 	if r.cloneWarning() == nil || w.finalRound { // no clone is running, or there will be no later round
@@ -90,8 +90,9 @@ func (w *Writer) confirmNewest() error {
 	return errOvertaken
 }
 
-// checkNumberFree returns errOvertaken if a rival has continued the chain of a new point, which happens only if the
-// memory of this process was copied. A second point with the same number would mix two histories in a restore.
+// checkNumberFree returns errOvertaken if another writer has already used the number of the next point in our chain.
+// Two points with one number would mix two histories in a restore. Only a copy of this running process can be such a
+// writer, as in a cloned virtual machine.
 func (w *Writer) checkNumberFree(ctx context.Context, next Point) error {
 	if next.IsBase() {
 		return nil
@@ -122,7 +123,7 @@ func (w *Writer) dropRivalPacks(pages []ombackup.BlockPage) bool {
 		}
 	}
 	if len(packs) > 0 {
-		w.doWithout(packs)
+		w.dropDamaged(packs)
 	}
 	return len(packs) > 0
 }

@@ -125,7 +125,7 @@ planning:
 	stopped := running.Err() // before Wait, which always cancels that context
 	err = cmp.Or(g.Wait(), stopped)
 	w.catalog.add(s.packs...) // also after an error, so that the next round need not send them again
-	w.unsaved += len(s.packs)
+	w.newPacks += len(s.packs)
 	if err != nil || s.unreadable == 0 {
 		return nil, err
 	}
@@ -208,7 +208,7 @@ func (s *sending) sendPacks(ctx context.Context, plans <-chan []wanted) error {
 			return err
 		}
 		s.sent.Add(pack.Size)
-		if s.locks {
+		if s.hasLocks {
 			pack.LockedUntilNs = lock.UnixNano()
 		}
 		if err := s.recordPack(ctx, pack); err != nil {
@@ -313,7 +313,7 @@ func (s *sending) recordPack(ctx context.Context, pack *backuppb.Pack) error {
 	file := &backuppb.Point{Packs: s.packs[s.saved:]}
 	s.saved = len(s.packs)
 	s.savedAt = time.Now()
-	s.progress = append(s.progress, name)
+	s.progressFiles = append(s.progressFiles, name)
 	s.mu.Unlock()
 	return writePoint(ctx, s.repo, name, file, time.Time{})
 }
@@ -331,8 +331,8 @@ func (w *Writer) loadProgress(ctx context.Context) error {
 	}
 	var packs []*backuppb.Pack
 	for name, sizes := range files {
-		w.progress = append(w.progress, name) // to be deleted after the next point
-		if stampIn(name) < w.last.chain.start {
+		w.progressFiles = append(w.progressFiles, name) // to be deleted after the next point
+		if stampIn(name) < w.lastPoint.chain.start {
 			continue
 		}
 		file, err := readPoint(ctx, w.repo, name, slices.Min(sizes), withBlocks)
@@ -350,8 +350,8 @@ func (w *Writer) loadProgress(ctx context.Context) error {
 }
 
 func (w *Writer) removeProgress(ctx context.Context) {
-	for _, name := range w.progress {
+	for _, name := range w.progressFiles {
 		_, _ = w.repo.Remove(ctx, name) // the next writer tries again
 	}
-	w.progress = nil
+	w.progressFiles = nil
 }

@@ -35,7 +35,7 @@ func (s *Service) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (
 			ozerr.New(ozerr.InProgress, "the block is being fetched from the backup"))
 		defer cancel()
 	}
-	if err := await(ctx, s.tried); err != nil {
+	if err := await(ctx, s.readsUnblocked); err != nil {
 		return nil, nil, err
 	}
 	// There are two sources, and each may be nil: the point from which the store was restored, and the newest packs.
@@ -76,10 +76,9 @@ func (s *Service) Write(context.Context, *dnpb.WriteRequest, []byte) error {
 // serveRestore serves the blocks of the backup whenever om needs them: during a restore, and while blocks are missing.
 func (s *Service) serveRestore(ctx context.Context) {
 	request := &ompb.GetBackupState{}
-	// After a start, Read waits until tried is called, and AwaitOffer until noteOffered is called. So both are also
-	// called whenever it turns out that there is nothing to serve.
-	tried := sync.OnceFunc(func() { close(s.tried) })
-	defer tried()
+	// After a start, Read and AwaitOffer wait for this function. They must also go on if there is nothing to serve.
+	unblockReads := sync.OnceFunc(func() { close(s.readsUnblocked) })
+	defer unblockReads()
 	defer s.noteOffered()
 	if s.cfg.From == "" {
 		return
@@ -91,7 +90,7 @@ func (s *Service) serveRestore(ctx context.Context) {
 			continue
 		}
 		if !state.Restoring {
-			tried()
+			unblockReads()
 			s.noteOffered()
 			pause = watchEvery
 			if state.Lacking {
@@ -99,17 +98,17 @@ func (s *Service) serveRestore(ctx context.Context) {
 			}
 			continue
 		}
-		// The pause after a failure comes only here, so that the request above has told om of the failure at once.
+		// If the last attempt has failed, the request above has just told om why. Only now wait before the next one.
 		if request.Error != "" && !ticks.Sleep(ctx, max(pause, reopenAfter)) {
 			return
 		}
 		pause = 0
-		err = s.servePoint(ctx, state.Restore, tried)
+		err = s.servePoint(ctx, state.Restore, unblockReads)
 		if err == nil || ctx.Err() != nil {
 			request.Error = ""
 			continue
 		}
-		tried()
+		unblockReads()
 		if request.Error != err.Error() {
 			s.log.Error().Err(err).Msg("the restore cannot read the backup, will retry")
 		}

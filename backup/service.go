@@ -52,10 +52,10 @@ type Service struct {
 	offered     context.Context // ends when AwaitOffer need not wait any longer
 	noteOffered context.CancelFunc
 
-	tried        chan struct{}            // closed after the first attempt to serve a restore
-	restoredNode atomic.Pointer[datanode] // nil unless a restore is served
-	newestNode   atomic.Pointer[datanode] // nil unless the packs of the Writer are served
-	writer       atomic.Pointer[Writer]   // nil without the lease
+	readsUnblocked chan struct{}            // closed after the first attempt to serve a restore
+	restoredNode   atomic.Pointer[datanode] // nil unless a restore is served
+	newestNode     atomic.Pointer[datanode] // nil unless the packs of the Writer are served
+	writer         atomic.Pointer[Writer]   // nil without the lease
 
 	// Only backUp uses these five.
 	checking     *backgroundCheck // nil between checks
@@ -66,7 +66,7 @@ type Service struct {
 
 	mu           sync.Mutex
 	completeUpTo time.Time // everything before it is in a point
-	verified     time.Time
+	verifiedAt   time.Time
 	oldest       time.Time
 	size         string // describes the size of the repository
 	excluded     string // describes the buckets that are left out
@@ -80,7 +80,8 @@ func Start(cfg Config, store Store, log zerolog.Logger) (*Service, error) {
 		return nil, errors.New("a backup needs a password: set OZONE_BACKUP_PASSWORD, and keep a copy of it elsewhere")
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	s := &Service{cfg: cfg, store: store, log: log, stop: stop, began: time.Now(), tried: make(chan struct{})}
+	s := &Service{cfg: cfg, store: store, log: log, stop: stop, began: time.Now(),
+		readsUnblocked: make(chan struct{})}
 	s.finishing, s.finish = context.WithCancel(ctx)
 	s.finished = make(chan error, 1)
 	s.wake = make(chan struct{}, 1)
@@ -223,11 +224,10 @@ func (s *Service) backUp(ctx context.Context) error {
 	return s.step(ctx, regular) // the final round
 }
 
-// step begins a check if one is due, and makes a restore point. Once the context regular is
-// done, the check is skipped.
-// That happens at a shutdown, so the round is then the final one.
+// step does the work of one interval: it begins a check if one is due, and makes a restore point.
+// The context regular ends when a shutdown begins. After that, step begins no check, and its round is the final one.
 func (s *Service) step(ctx, regular context.Context) error {
-	w, err := s.open(ctx)
+	w, err := s.openWriter(ctx)
 	if err != nil {
 		return err
 	}
@@ -278,7 +278,7 @@ func (s *Service) noteFailure(w *Writer, began time.Time, err error) error {
 		s.checkErr = nil // the check failed for the same reason as the round, and will be repeated
 	}
 	lacksFiles := errors.Is(err, backend.ErrSwapped) || errors.Is(err, errUnlisted)
-	if w.damaged || lacksFiles { // the previous point no longer counts as complete either
+	if w.pointDamaged || lacksFiles { // the previous point no longer counts as complete either
 		s.updateStatus(func() { s.completeUpTo = time.Time{} })
 	}
 	s.failingSince = cmp.Or(s.failingSince, began)
@@ -294,9 +294,9 @@ func needsNewWriter(err error) bool {
 func (s *Service) noteComplete(ctx context.Context, w *Writer, began time.Time) error {
 	var err error
 	if w.finalRound {
-		err = s.checkKeysAtStop(ctx, w.last.chain)
+		err = s.checkKeysAtStop(ctx, w.lastPoint.chain)
 	} else {
-		err = s.checkKeys(ctx, w.last.chain)
+		err = s.checkKeys(ctx, w.lastPoint.chain)
 	}
 	if err != nil {
 		return err
@@ -332,8 +332,8 @@ func (s *Service) noteDamage() {
 	s.updateStatus(func() { s.damage = "damage was found on " + time.Now().UTC().Format(time.DateOnly) })
 }
 
-// open returns the Writer, and creates it if there is none.
-func (s *Service) open(ctx context.Context) (*Writer, error) {
+// openWriter returns the Writer, and creates it if there is none.
+func (s *Service) openWriter(ctx context.Context) (*Writer, error) {
 	if w := s.writer.Load(); w != nil {
 		return w, nil
 	}
@@ -349,7 +349,7 @@ func (s *Service) open(ctx context.Context) (*Writer, error) {
 	s.writer.Store(w)
 	s.updateStatus(func() {
 		s.completeUpTo = w.completeUpTo
-		s.verified = w.verified
+		s.verifiedAt = w.verifiedAt
 		s.oldest = time.Time{}
 	})
 	return w, nil
@@ -393,8 +393,8 @@ func (s *Service) report() client.JobReport {
 	if !s.oldest.IsZero() {
 		text = append(text, "restore points back to "+s.oldest.UTC().Format(time.DateOnly))
 	}
-	if !s.verified.IsZero() {
-		text = append(text, "checked "+humanize.Time(s.verified))
+	if !s.verifiedAt.IsZero() {
+		text = append(text, "checked "+humanize.Time(s.verifiedAt))
 	}
 	if s.damage != "" {
 		text = append(text, s.damage)

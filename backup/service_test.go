@@ -33,11 +33,11 @@ func (f *fixture) step(block uint64) error {
 // snapshot returns a function that puts the store and the memory of its Writer back to their present state.
 func (f *fixture) snapshot() (revert func()) {
 	w, index, blocks := f.w, f.index, maps.Clone(f.blocks)
-	last, header, known := w.last, w.header, maps.Clone(w.rivals.known)
+	last, header, known := w.lastPoint, w.header, maps.Clone(w.rivals.known)
 	packs, chainFiles := slices.Clone(w.catalog.packs), slices.Clone(w.chainFiles)
 	return func() {
 		f.w, f.index, f.blocks = w, index, blocks
-		w.last, w.header, w.index, w.rivals.known = last, header, index, known
+		w.lastPoint, w.header, w.lastIndex, w.rivals.known = last, header, index, known
 		w.catalog, w.chainFiles = NewCatalog(packs), chainFiles
 	}
 }

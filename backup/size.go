@@ -31,13 +31,14 @@ func (w *Writer) describeSize() string {
 	return text
 }
 
-// churnDominates reports whether most of the repository is objects that are gone, and one bucket can account for them.
-// The bucket's history shows the churn of one undo window, and the repository has that of the whole retention period.
+// churnDominates reports whether the deleted and overwritten objects of one bucket (its churn) fill most of the
+// repository. om knows the churn only for one undo window, so it is scaled up to the retention period. For example,
+// 1 GiB in a window of one day becomes 31 GiB in a backup that keeps 30 days.
 func (w *Writer) churnDominates() bool {
 	churn := w.header.Churn
 	kept := w.keep
 	windows := 1.0 // how many undo windows of churn the repository holds: the current one, and those within kept
-	if w.locks {
+	if w.hasLocks {
 		kept *= 2 // files cannot be pruned before their locks end, see lockUntil
 	}
 	if churn.Window > 0 {

@@ -16,21 +16,21 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 )
 
-// doWithout makes the next point a base that needs none of the damaged files.
-func (w *Writer) doWithout(damaged map[string]error) {
+// dropDamaged makes the next point a base that needs none of the damaged files.
+func (w *Writer) dropDamaged(damaged map[string]error) {
 	w.catalog = w.catalog.without(func(p *backuppb.Pack) bool { return damaged[p.Name] != nil })
 	w.endChain()
-	w.unsaved = 0
-	w.damaged = true
+	w.newPacks = 0
+	w.pointDamaged = true
 }
 
-// verifyMissing reads the packs with the blocks that a restored store lacks, because the restore has probably found
-// them damaged. A Writer reads each of them once.
-func (w *Writer) verifyMissing(ctx context.Context) error {
+// verifySuspectPacks keeps a restored store from reusing damaged packs. If the store lacks a block, the
+// restore has probably found its pack damaged. So each such pack is read once, and dropped if it is damaged.
+func (w *Writer) verifySuspectPacks(ctx context.Context) error {
 	suspects := map[*backuppb.Pack]bool{}
 	note := func(o client.MissingObject) error {
 		for at := range w.catalog.pieces(o.Container, o.Local, o.Local) {
-			if !w.cleared[at.pack] {
+			if !w.verifiedPacks[at.pack] {
 				suspects[at.pack] = true
 			}
 		}
@@ -42,10 +42,10 @@ func (w *Writer) verifyMissing(ctx context.Context) error {
 	}
 	damaged, err := verifyFiles(ctx, w.repo, slices.Collect(maps.Keys(suspects)), func(int) {})
 	if len(damaged) > 0 {
-		w.doWithout(damaged)
+		w.dropDamaged(damaged)
 	}
 	if err == nil {
-		maps.Copy(w.cleared, suspects)
+		maps.Copy(w.verifiedPacks, suspects)
 	}
 	return err
 }

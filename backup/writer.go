@@ -53,15 +53,15 @@ type Writer struct {
 	exclude  []string      // see Config
 	interval time.Duration // until the next round; 0: none is planned
 
-	locks      bool        // the repository has object lock
+	hasLocks   bool        // the repository has object lock
 	finalRound bool        // the gateway is stopping; becomes backuppb.Point.Stopped
 	keyVersion string      // see backuppb.Point
 	locked     atomic.Bool // this Writer has written a point with locks
 
 	catalog         *Catalog // all packs that the next point may use
-	unsaved         int      // how many packs at the end of the catalog are in no point yet
-	progress        []string // the progress files that list those packs
-	damaged         bool     // the newest point needs a file that is damaged or missing
+	newPacks        int      // how many packs at the end of the catalog are in no point yet
+	progressFiles   []string // the progress files that list those packs
+	pointDamaged    bool     // the newest point needs a file that is damaged or missing
 	lastRoundFailed bool
 	lost            []wanted // what the newest point lacks
 
@@ -70,17 +70,17 @@ type Writer struct {
 	listedBytes  uint64           // their size
 	sinceListing int              // rounds since then
 
-	cleared  map[*backuppb.Pack]bool // packs that verifyMissing need not read again
-	examined map[string]bool         // folders of chains that noticeSuccessor need not read again
+	verifiedPacks  map[*backuppb.Pack]bool // packs that verifySuspectPacks need not read again
+	examinedChains map[string]bool         // folders of chains that noticeSuccessor need not read again
 
-	last         Point           // the newest point that is known; zero if there is none
-	index        uint64          // of om's log at that point
-	began        time.Time       // the time of its base
+	lastPoint    Point           // the newest point that is known; zero if there is none
+	lastIndex    uint64          // of om's log at that point
+	baseTime     time.Time       // the time of its base
 	knownSince   time.Time       // when this Writer has written or found that point, by the monotonic clock
 	completeUpTo time.Time       // its time when the Writer was made, unless it lacks blocks
 	header       ombackup.Header // of that point; zero: its chain cannot be continued
 	excess       int64           // bytes by which the changes in the chain exceed half of its base
-	verified     time.Time       // when the last check has succeeded
+	verifiedAt   time.Time       // when the last check has succeeded
 	checkBegan   time.Time       // when it began, with whatever result
 	checkPause   time.Duration   // grows while checks or rounds fail, because each check reads many packs
 
@@ -109,20 +109,20 @@ func OpenForWriting(ctx context.Context, where backend.Options, create bool) (*b
 func NewWriter(ctx context.Context, store Store, repo *backend.Backend, cfg Config) (w *Writer, err error) {
 	w = &Writer{store: store, repo: repo, keep: cfg.Keep, packSize: cfg.largestPack(), exclude: cfg.Exclude}
 	w.catalog = NewCatalog(nil)
-	w.cleared = map[*backuppb.Pack]bool{}
-	w.examined = map[string]bool{}
+	w.verifiedPacks = map[*backuppb.Pack]bool{}
+	w.examinedChains = map[string]bool{}
 	w.knownSince = time.Now()
 	if err := w.refuseOwnBucket(ctx); err != nil {
 		return nil, err
 	}
-	if w.locks, err = repo.HasLocks(ctx); err != nil {
+	if w.hasLocks, err = repo.HasLocks(ctx); err != nil {
 		return nil, err
 	}
 	points, err := Points(ctx, repo)
 	if backend.UnlessHidden(err) != nil { // an attacker must not stop the backup; Check reports hidden files
 		return nil, err
 	}
-	newest, err := w.store.checkOwner(ctx, w.repo, points, withBlocks)
+	newest, err := w.store.loadNewestAsOwner(ctx, w.repo, points, withBlocks)
 	if err != nil {
 		return nil, err
 	}
@@ -144,7 +144,7 @@ func NewWriter(ctx context.Context, store Store, repo *backend.Backend, cfg Conf
 	w.catalog = w.catalog.without(missing)
 	if newest != nil && slices.ContainsFunc(newest.Packs(), missing) {
 		w.completeUpTo = time.Time{}
-		w.damaged = true
+		w.pointDamaged = true
 	}
 	w.packs.Store(new(w.catalog.packs))
 	return w, backend.UnlessHidden(err)
@@ -154,17 +154,17 @@ func NewWriter(ctx context.Context, store Store, repo *backend.Backend, cfg Conf
 func (w *Writer) continueFrom(newest *Loaded, cfg Config) {
 	base := newest.Files[0]
 	w.repo.Expect(newest.Name())
-	w.last = newest.Point
+	w.lastPoint = newest.Point
 	w.catalog = NewCatalog(newest.Packs())
 	w.keyVersion = base.KeyVersion
-	w.index = newest.own().Index
-	w.began = newest.began
+	w.lastIndex = newest.own().Index
+	w.baseTime = newest.began
 	w.supersedes = newest.own().Supersedes
 	if newest.own().Lost == 0 && !newest.InFuture() {
 		w.completeUpTo = newest.Time
 	}
 	if base.VerifiedNs > 0 {
-		w.verified = time.Unix(0, base.VerifiedNs)
+		w.verifiedAt = time.Unix(0, base.VerifiedNs)
 	}
 	if cfg.KeepIsDefault { // a missing setting must not shorten the retention with which the backup was written
 		w.keep = max(time.Duration(base.KeepNs), w.keep)
@@ -186,8 +186,10 @@ func (w *Writer) refuseOwnBucket(ctx context.Context) error {
 
 var errOtherWriter = errors.New("has the backup of another store")
 
-// checkOwner returns the newest point, and an error if another store has made it.
-func (s Store) checkOwner(ctx context.Context, repo *backend.Backend, points []Point, d detail) (*Loaded, error) {
+// loadNewestAsOwner loads the newest intact point, and checks that this store may continue it. That is not so if
+// the store is a trial, or if the point is of another cluster or of a restored copy. Without a point it returns nil.
+func (s Store) loadNewestAsOwner(ctx context.Context, repo *backend.Backend, points []Point,
+	d detail) (*Loaded, error) {
 	state, err := s.Client.BackupState(ctx, &ompb.GetBackupState{})
 	if err != nil {
 		return nil, err
@@ -210,7 +212,7 @@ func (s Store) checkOwner(ctx context.Context, repo *backend.Backend, points []P
 }
 
 // Last returns the newest point. Its time is zero if there is none.
-func (w *Writer) Last() Point { return w.last }
+func (w *Writer) Last() Point { return w.lastPoint }
 
 // Progress returns how many bytes of blocks the current round has sent, and has to send in all.
 func (w *Writer) Progress() (sent, needed uint64) { return w.sent.Load(), w.needed.Load() }
@@ -239,7 +241,8 @@ func (w *Writer) Round(ctx context.Context, acceptLost bool) error {
 	return err
 }
 
-// tryRound is Round without the handling of a full repository.
+// tryRound makes one attempt to add a restore point. It first looks for reasons to begin a new chain: damaged packs,
+// a new secret key, or lost blocks that are back. A full repository is left to Round.
 func (w *Writer) tryRound(ctx context.Context, acceptLost bool) (err error) {
 	defer func() {
 		w.lastRoundFailed = err != nil
@@ -251,12 +254,12 @@ func (w *Writer) tryRound(ctx context.Context, acceptLost bool) (err error) {
 	}
 	// MendKey also notices a swapped disk, which needs a new point even if the store has not changed.
 	if w.repo.OnDisk() && w.header.Index > 0 { // without a chain to continue, a new point is written anyway
-		if _, err := w.repo.MendKey(ctx, w.last.Name()); err != nil {
+		if _, err := w.repo.MendKey(ctx, w.lastPoint.Name()); err != nil {
 			return err
 		}
 	}
 	if state.Restoring || lacksAfterRestore(state) {
-		if err := w.verifyMissing(ctx); err != nil {
+		if err := w.verifySuspectPacks(ctx); err != nil {
 			return err
 		}
 	}
@@ -269,7 +272,7 @@ func (w *Writer) tryRound(ctx context.Context, acceptLost bool) (err error) {
 	if w.lastRoundFailed {
 		// Send only the blocks first, so that rounds that keep failing do not fill the repository with metadata.
 		err = w.withChanges(ctx, func(h ombackup.Header, blocks []ombackup.BlockPage, _ io.Reader) error {
-			_, err := w.sendBlocks(ctx, r, w.next(h), blocks, nil)
+			_, err := w.sendBlocks(ctx, r, w.nextPoint(h), blocks, nil)
 			return err
 		})
 		if err != nil {
@@ -282,7 +285,7 @@ func (w *Writer) tryRound(ctx context.Context, acceptLost bool) (err error) {
 		}
 		return w.noticeSuccessor(ctx)
 	})
-	return cmp.Or(err, w.incomplete())
+	return cmp.Or(err, w.checkComplete())
 }
 
 // awaitState returns om's backup state. A restored store reuses packs in which the restore may have found
@@ -346,7 +349,7 @@ func (w *Writer) withChanges(ctx context.Context,
 // addPoint stores the metadata, then the blocks that the backup lacks, and last the file of the new point.
 func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, blocks []ombackup.BlockPage,
 	metadata io.Reader) error {
-	point := w.next(h)
+	point := w.nextPoint(h)
 	file := &backuppb.Point{Cluster: h.Cluster, Index: h.Index, After: h.After}
 	file.Supersedes = w.supersededBy(point, r.Restore)
 	size, err := w.writeMetadata(ctx, point, file, metadata)
@@ -370,11 +373,11 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 	file.Lost = uint64(len(lost))
 	file.IntervalNs = int64(w.interval)
 	file.Stopped = w.finalRound
-	// The Writer takes over catalog and excess only after the commit. A point lists the packs that are in no point yet,
-	// which are at the end of the catalog. A base lists all packs.
+	// A base lists all packs. Any other point lists only the new ones, which are at the end of the catalog.
+	// excess tells when the next base is due. The Writer takes it and the catalog over only after the commit.
 	catalog := w.catalog
 	excess := w.excess + size
-	file.Packs = catalog.packs[len(catalog.packs)-w.unsaved:]
+	file.Packs = catalog.packs[len(catalog.packs)-w.newPacks:]
 	if point.IsBase() {
 		catalog = catalog.without(func(p *backuppb.Pack) bool { return retired[p] })
 		excess = -size / 2 // the next base is due when the changes reach half the size of this one
@@ -388,7 +391,7 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 	}
 	w.catalog = catalog
 	w.excess = excess
-	w.unsaved = 0
+	w.newPacks = 0
 	w.lost = lost
 	w.supersedes = file.Supersedes
 	w.advanceTo(point, file, h)
@@ -396,30 +399,30 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 	return nil
 }
 
-// advanceTo notes that a point has been written.
+// advanceTo makes a point that has just been written the one that the next round continues.
 func (w *Writer) advanceTo(point Point, file *backuppb.Point, h ombackup.Header) {
-	w.last = point
+	w.lastPoint = point
 	w.header = h
-	w.index = h.Index
+	w.lastIndex = h.Index
 	w.knownSince = time.Now()
 	if point.IsBase() {
-		w.began = point.Time
+		w.baseTime = point.Time
 		w.chainFiles = nil
 	}
 	w.chainFiles = append(w.chainFiles, &backuppb.Pack{Name: point.Name(), Size: uint64(proto.Size(file))})
 	w.chainFiles = append(w.chainFiles, file.GetMetadata()...)
-	w.damaged = false
+	w.pointDamaged = false
 	w.needs = nil
-	w.locked.Store(w.locks)
+	w.locked.Store(w.hasLocks)
 }
 
 // chainBegan returns the time of the newest point's base. A base with a date in the future may have any age, so then
 // the result is the zero time.
 func (w *Writer) chainBegan() time.Time {
-	if time.Until(w.began) > clockSkew {
+	if time.Until(w.baseTime) > clockSkew {
 		return time.Time{}
 	}
-	return w.began
+	return w.baseTime
 }
 
 // packsRetiredBy returns the packs that a new point stops using. Only a base can do without a pack.
@@ -443,7 +446,7 @@ func (w *Writer) completeBase(ctx context.Context, base *backuppb.Point, r round
 	base.Secure = h.Secure
 	base.SecretKey = r.SecretKey
 	base.EncryptionKeys = w.store.EncryptionKeys
-	base.VerifiedNs = max(w.verified.Unix(), 0) * int64(time.Second) // 0 if no check has passed yet
+	base.VerifiedNs = max(w.verifiedAt.Unix(), 0) * int64(time.Second) // 0 if no check has passed yet
 	if err := w.renewLocks(ctx, base.Packs); err != nil {
 		return err
 	}
@@ -453,9 +456,12 @@ func (w *Writer) completeBase(ctx context.Context, base *backuppb.Point, r round
 	return nil
 }
 
-// commit writes a restore point, and checks that the repository still has the previous point and the new packs.
+// commit writes the file of a restore point. It fails if the repository has been swapped or rolled back, because the
+// point would then lack its predecessor or its packs.
 func (w *Writer) commit(ctx context.Context, point Point, file *backuppb.Point) error {
-	if err := w.repo.CheckSame(ctx); err != nil { // looks for the point before
+	// Each CheckSame looks for the files that were written before the previous one. So this call looks for the
+	// previous point, and the call at the end for the new packs.
+	if err := w.repo.CheckSame(ctx); err != nil {
 		return err
 	}
 	if err := w.checkNumberFree(ctx, point); err != nil {
@@ -469,7 +475,7 @@ func (w *Writer) commit(ctx context.Context, point Point, file *backuppb.Point) 
 	if err := writePoint(ctx, w.repo, point.Name(), file, w.lockUntil()); err != nil {
 		return err
 	}
-	return w.repo.CheckSame(ctx) // looks for the packs since then
+	return w.repo.CheckSame(ctx)
 }
 
 // fetch asks for the changes since the last point, or for a base if one is due. om may answer with a base anyway.
@@ -517,17 +523,17 @@ func (w *Writer) baseDue(index uint64) bool {
 // endChain makes the next point a base.
 func (w *Writer) endChain() { w.header = ombackup.Header{} }
 
-// next returns the restore point for a header from om. The point continues the current chain, or is the base of a new
-// one.
-func (w *Writer) next(h ombackup.Header) Point {
+// nextPoint returns the restore point for a header from om. The point continues the current chain, or is the base of
+// a new one.
+func (w *Writer) nextPoint(h ombackup.Header) Point {
 	p := Point{Time: stampOf(h.Time).time(), serial: w.nextSerial(h.Index)}
 	if continuesChain := h.After != 0; continuesChain {
-		p.chain = w.last.chain
-		p.number = w.last.number + 1
+		p.chain = w.lastPoint.chain
+		p.number = w.lastPoint.number + 1
 		return p
 	}
 	start := stampOf(h.Time)
-	parent := w.last.chain.start
+	parent := w.lastPoint.chain.start
 	if start <= parent {
 		// A chain must start after its parent, even if a clock was wrong. The random part keeps two chains with the
 		// same parent apart.
@@ -541,10 +547,10 @@ func (w *Writer) next(h ombackup.Header) Point {
 // index, so they also order the points of two chains that are written concurrently.
 func (w *Writer) nextSerial(index uint64) uint64 {
 	afterRivals := w.rivals.newest.serial + 1 // a restore must prefer this point to those of rivals
-	if index < w.index {                      // the store was rolled back, but the numbers must keep growing
-		return max(w.last.serial+1, afterRivals)
+	if index < w.lastIndex {                  // the store was rolled back, but the numbers must keep growing
+		return max(w.lastPoint.serial+1, afterRivals)
 	}
-	return max(w.last.serial+index-w.index, afterRivals)
+	return max(w.lastPoint.serial+index-w.lastIndex, afterRivals)
 }
 
 // writeMetadata stores the rest of om's stream, and returns its compressed size.

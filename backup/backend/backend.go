@@ -166,7 +166,7 @@ func (be *Backend) Write(ctx context.Context, name string, data []byte, lockUnti
 		// CheckSame will look for this file.
 		be.written.mu.Lock()
 		defer be.written.mu.Unlock()
-		be.written.next = append(be.written.next, version{name: name, id: id})
+		be.written.sinceCheck = append(be.written.sinceCheck, version{name: name, id: id})
 	}
 	return be.explain("write", name, err)
 }
@@ -193,17 +193,18 @@ func (be *Backend) ReadAll(ctx context.Context, name string, size int64) ([]byte
 	})
 }
 
-// read tries the current version of a file, and then all versions, until one decrypts. Somebody else's version may fail
-// in any way. The file counts as damaged only if each version could be read.
+// read returns the content of the first version of a file that decrypts. It tries the current version, and then all
+// others, because somebody else may have overwritten the file. If none decrypts, the error is, in this order:
+//   - that of an outage, if some version could not be reached;
+//   - ErrRefused, if the bucket refuses to hand out some version;
+//   - ErrDamaged.
 func (be *Backend) read(ctx context.Context, name string, size int64,
 	try func(versionID string, size int64) ([]byte, error)) ([]byte, error) {
 	data, err := try("", size)
 	if err == nil {
 		return data, nil
 	}
-	// failure is why some version could not be fetched: an outage, or a refusal, which is a lasting error of the
-	// bucket.
-	versions, failure := be.versions(ctx, name)
+	versions, failure := be.versions(ctx, name) // failure is an outage or a refusal, never damage
 	for _, v := range versions {
 		if data, err = try(v.id, plainSize(v.size)); err == nil {
 			return data, nil

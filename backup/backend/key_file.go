@@ -215,8 +215,9 @@ func (be *Backend) MendKey(ctx context.Context, witness string) (mended []string
 	return bad, be.writeKey(ctx, bad...)
 }
 
-// LockKey extends the lock of the key files, unless three quarters of the time are covered already. Key files with
-// earlier passwords are deleted instead, once that is possible.
+// LockKey extends the locks of the key files until a time. To keep extensions rare, it skips a file whose lock
+// already covers three quarters of the time from now until then. Key files with earlier passwords get no extension,
+// and are deleted once their locks have ended.
 func (be *Backend) LockKey(ctx context.Context, until time.Time) error {
 	replaced, err := be.removeReplacedKeys(ctx)
 	if err != nil {

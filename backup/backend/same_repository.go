@@ -17,15 +17,16 @@ var ErrSwapped = errors.New("does not have the same files as before: was it empt
 
 // witnesses are the files that tell a repository from an older state or a copy. Only their names and ids are known.
 type witnesses struct {
-	mu        sync.Mutex
-	due, next []version // written before the last CheckSame, and since
+	mu         sync.Mutex
+	expected   []version // written before the last CheckSame; the next one looks for them
+	sinceCheck []version // written after it
 }
 
 // Expect names a file that the repository has, for CheckSame to look for.
 func (be *Backend) Expect(name string) {
 	be.written.mu.Lock()
 	defer be.written.mu.Unlock()
-	be.written.due = []version{{name: name}}
+	be.written.expected = []version{{name: name}}
 }
 
 // Forget keeps CheckSame from looking for files that are deleted on purpose.
@@ -33,13 +34,13 @@ func (be *Backend) Forget(files Files) {
 	be.written.mu.Lock()
 	defer be.written.mu.Unlock()
 	isDeleted := func(v version) bool { return files[v.name] != nil }
-	be.written.due = slices.DeleteFunc(slices.Concat(be.written.due, be.written.next), isDeleted)
-	be.written.next = nil
+	be.written.expected = slices.DeleteFunc(slices.Concat(be.written.expected, be.written.sinceCheck), isDeleted)
+	be.written.sinceCheck = nil
 }
 
-// CheckSame fails with ErrSwapped if the repository was emptied, rolled back or replaced. It looks for the files that
-// were written just before the previous call (written.due). If they are there, the next call looks for the files
-// written since the previous call (written.next), if there are any.
+// CheckSame fails with ErrSwapped if the repository was emptied, rolled back or replaced. It notices that by looking
+// for recently written files, always one call late. For example, in the sequence "write A, CheckSame, write B,
+// CheckSame", the second call looks for A, and a third would look for B.
 //
 // Invariant: each file is looked for after later files were written, and the next call looks for those. A rollback
 // that removes a file after its check also removes the later files, so it is always noticed.
@@ -54,21 +55,21 @@ func (be *Backend) CheckSame(ctx context.Context) error {
 	}
 	be.written.mu.Lock()
 	defer be.written.mu.Unlock()
-	if err == nil && be.written.next != nil {
-		be.written.due = be.written.next
-		be.written.next = nil
+	if err == nil && be.written.sinceCheck != nil {
+		be.written.expected = be.written.sinceCheck
+		be.written.sinceCheck = nil
 	}
 	return err
 }
 
-// Probe fails with ErrSwapped if the repository lacks one of the files that were written just before the last
-// CheckSame. Unlike CheckSame it changes nothing, so the next call looks for the same files.
+// Probe fails with ErrSwapped if the repository has lost a recently written file. It looks for the same files as the
+// next CheckSame, but does not move on to newer ones.
 func (be *Backend) Probe(ctx context.Context) error {
 	be.written.mu.Lock()
-	due := be.written.due
+	expected := be.written.expected
 	be.written.mu.Unlock()
 	listed := map[string][]version{}
-	for _, want := range due {
+	for _, want := range expected {
 		if err := be.lookFor(ctx, want, listed); errors.Is(err, fs.ErrNotExist) {
 			swapped := fmt.Errorf("%s %w", be, ErrSwapped) // "REPOSITORY does not have the same files as before ..."
 			return fmt.Errorf("%s is missing or damaged, so %w", want.name, swapped)

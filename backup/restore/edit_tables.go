@@ -18,11 +18,11 @@ import (
 type edit struct {
 	Options
 	Result
-	point   *backup.Loaded
-	now     time.Time
-	catalog *backup.Catalog
-	last    []backup.Point // of each lineage
-	small   bool           // the original had too few datanodes for three copies, so a single copy was not a choice
+	point       *backup.Loaded
+	now         time.Time
+	catalog     *backup.Catalog
+	lastPoints  []backup.Point // of each lineage
+	hadFewNodes bool           // the original could not keep three copies, so a single copy was not a choice
 
 	emptying *state.Emptying
 }
@@ -51,7 +51,7 @@ func (e *edit) emptyExcluded(tx *table.Txn) error {
 // apply replaces all datanodes by the backup, fits the redundancy to the new disks, and marks the store as a trial.
 func (e *edit) apply(tx *table.Txn) {
 	nodes := keysOf(table.Nodes.Iter(tx, nil))
-	e.small = len(nodes) < 3 // too few for three copies, so single copies were not the user's choice
+	e.hadFewNodes = len(nodes) < 3 // too few for three copies, so single copies were not the user's choice
 	for _, id := range nodes {
 		table.Nodes.Delete(tx, id)
 	}
@@ -64,7 +64,7 @@ func (e *edit) apply(tx *table.Txn) {
 	table.Nodes.Put(tx, []byte(ompb.BackupNode), node)
 	for _, name := range keysOf(table.Buckets.Iter(tx, nil)) {
 		b := table.Buckets.Get(tx, name)
-		if e.fit(&b.Replication, &b.Scheme) {
+		if e.fitRedundancy(&b.Replication, &b.Scheme) {
 			e.Changed = append(e.Changed, "/"+b.Volume+"/"+b.Name)
 		}
 		b.Replication = e.liftForcedSingleCopy(b.Replication)
@@ -79,7 +79,7 @@ func (e *edit) apply(tx *table.Txn) {
 	// Paused makes the store a trial. Recovery numbers the new lineage, and must grow even if the clock is behind.
 	row := &ompb.RestoreInfo{Point: e.point.Name(), TimeNs: e.point.Time.UnixNano(), Bytes: e.Bytes, Paused: true,
 		Recovery: max(uint64(e.now.UnixMicro()), state.Recovery(tx)+1)}
-	for _, p := range e.last {
+	for _, p := range e.lastPoints {
 		row.LastPoints = append(row.LastPoints, p.Name())
 	}
 	if !e.Attacked.IsZero() {
@@ -107,8 +107,10 @@ func keysOf(rows *table.Iter) (keys [][]byte) {
 	return keys
 }
 
-// fit changes a redundancy for which the machine has too few disks, and reports whether it did.
-func (e *edit) fit(replication, scheme *string) bool {
+// fitRedundancy lowers the redundancy of a bucket or container if the new machine has too few disks for it. One disk
+// gets a single copy, and a scheme with more shards than disks gives way to the default. It reports whether it has
+// changed its arguments.
+func (e *edit) fitRedundancy(replication, scheme *string) bool {
 	s, _ := ompb.ParseScheme(*scheme)
 	disks := len(e.Free) // 0 for a cluster, whose redundancy stays
 	isSingleCopy := *replication == ompb.ReplicationOne && *scheme == ""
@@ -128,25 +130,24 @@ func (e *edit) fit(replication, scheme *string) bool {
 // liftForcedSingleCopy returns the replication in the new store. A single copy that nobody has chosen becomes "",
 // which stands for the default of that store.
 func (e *edit) liftForcedSingleCopy(replication string) string {
-	wasForced := e.small && replication == ompb.ReplicationOne
+	wasForced := e.hadFewNodes && replication == ompb.ReplicationOne
 	if wasForced && len(e.Free) != 1 {
 		return ""
 	}
 	return replication
 }
 
-// moveToBackup makes the backup the only replica of a container, records the blocks that the backup lacks, and adds
-// the container to the figures of the result. The container is fenced, because no writer of the original can commit a
-// block here. For the same reason it needs no Preserved flag, which would keep it from being encoded.
+// moveToBackup makes the backup the only replica of a container. It counts the container's live blocks again, and
+// records those that the backup lacks.
 func (e *edit) moveToBackup(tx *table.Txn, c *ompb.ContainerInfo) {
 	c.State = dnpb.ContainerState_CLOSED
-	c.Fenced = true
-	c.Preserved = false
+	c.Fenced = true     // no writer of the original store can commit a block here
+	c.Preserved = false // needless for the same reason, and it would prevent encoding
 	c.Nodes = []string{ompb.BackupNode}
 	c.Encoding = nil
 	c.UsedBytes = 0
 	c.Blocks = 0
-	if e.fit(&c.Replication, &c.Scheme) {
+	if e.fitRedundancy(&c.Replication, &c.Scheme) {
 		c.FixedScheme = false
 	}
 	c.Replication = e.liftForcedSingleCopy(c.Replication)

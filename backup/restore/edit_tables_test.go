@@ -18,7 +18,7 @@ func TestRedundancyChangesOnlyWithTooFewDisks(t *testing.T) {
 		{0, three, three}, {1, three, one}, {2, three, three}, {1, one, one}, {3, one, one},
 	} {
 		e, got := edit{Options: Options{Free: make([]uint64, c.disks)}}, c.had
-		if changed := e.fit(&got.replication, &got.scheme); got != c.want || changed != (got != c.had) {
+		if changed := e.fitRedundancy(&got.replication, &got.scheme); got != c.want || changed != (got != c.had) {
 			t.Errorf("%v on %d disks: %v, changed: %v", c.had, c.disks, got, changed)
 		}
 	}

@@ -50,7 +50,9 @@ type Result struct {
 	IAM            *iam.State // without secrets
 }
 
-// Restore creates om's directory. It leaves nothing in it if it fails.
+// Restore creates om's directory from the metadata of a restore point, edited so that the new store reads its blocks
+// from the backup. It refuses a point that lacks blocks or keys, unless o.Incomplete is set. After a failure, the
+// directory is empty.
 func Restore(ctx context.Context, repo *backend.Backend, point *backup.Loaded, o Options) (Result, error) {
 	files, hidden := repo.List(ctx, "packs/")
 	if err := backend.UnlessHidden(hidden); err != nil {
@@ -77,7 +79,7 @@ func Restore(ctx context.Context, repo *backend.Backend, point *backup.Loaded, o
 		return Result{}, err
 	}
 	defer z.Close()
-	e := &edit{Options: o, point: point, last: last, now: beginning(last), catalog: backup.NewCatalog(present)}
+	e := &edit{Options: o, point: point, lastPoints: last, now: lineageStart(last), catalog: backup.NewCatalog(present)}
 	err = raftnode.Restore(o.Dir, o.ID, z, e.now, func(tx *table.Txn) error {
 		if err := e.emptyExcluded(tx); err != nil {
 			return err
@@ -112,8 +114,8 @@ func readIAM(tx *table.Txn) *iam.State {
 	return iam.StateOf(documents)
 }
 
-// beginning returns the time that numbers the new lineage. It follows the other lineages even if a clock is wrong.
-func beginning(last []backup.Point) time.Time {
+// lineageStart returns the time that numbers the new lineage. It follows the other lineages even if a clock is wrong.
+func lineageStart(last []backup.Point) time.Time {
 	now := time.Now()
 	for _, p := range last {
 		if next := p.Recovery().Add(time.Microsecond); next.After(now) {

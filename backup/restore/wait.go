@@ -108,8 +108,8 @@ const repairPatience = time.Minute
 // awaitCopies waits until the datanodes confirm every copy and shard. A restore fetches only one copy from the backup,
 // and the datanode with that copy may have failed since.
 func awaitCopies(ctx context.Context, notices io.Writer, c statusSource) error {
-	worked := time.Now()
-	before := uint64(0)
+	lastProgress := time.Now()
+	incompleteBefore := uint64(0)
 	for polls := 0; ; polls++ {
 		status, err := c.Status(ctx)
 		incomplete := status.Safety.IncompleteContainers
@@ -117,10 +117,10 @@ func awaitCopies(ctx context.Context, notices io.Writer, c statusSource) error {
 		switch {
 		case err != nil || allConfirmed:
 			return err
-		case status.Copies > 0 || incomplete != before: // the repair makes progress
-			worked = time.Now()
-			before = incomplete
-		case time.Since(worked) > repairPatience:
+		case status.Copies > 0 || incomplete != incompleteBefore: // Copies counts the running copy jobs
+			lastProgress = time.Now()
+			incompleteBefore = incomplete
+		case time.Since(lastProgress) > repairPatience:
 			return ozerr.New(ozerr.Unavailable, "some objects have too few copies or none on the disks that work, "+
 				`so keep the backup: "ozone admin status" says what to do`)
 		}
@@ -135,7 +135,7 @@ func awaitCopies(ctx context.Context, notices io.Writer, c statusSource) error {
 
 // checkEnd fails if the restore has ended without some objects.
 func checkEnd(ctx context.Context, notices io.Writer, c *client.Client) error {
-	lost := func(client.MissingObject) error {
+	failAtFirst := func(client.MissingObject) error {
 		return ozerr.New(ozerr.BlockNotFound, "the restore has ended, but some objects cannot be read: "+
 			`"ozone admin container report" lists them. If a disk has failed, the store fetches them again: keep `+
 			`the backup, and repeat this command. Otherwise the backup lacks them, and "ozone backup verify" lists `+
@@ -149,7 +149,7 @@ func checkEnd(ctx context.Context, notices io.Writer, c *client.Client) error {
 		return err
 	}
 	for {
-		if err := cmp.Or(c.MissingObjects(ctx, lost), c.MissingPastVersions(ctx, lost)); err != nil {
+		if err := cmp.Or(c.MissingObjects(ctx, failAtFirst), c.MissingPastVersions(ctx, failAtFirst)); err != nil {
 			return err
 		}
 		// A new leader may have answered before it knew which blocks are missing. Then ask again.

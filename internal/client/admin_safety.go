@@ -70,8 +70,9 @@ func (c *Client) checkStop(ctx context.Context, names []string) (*ompb.StopAnswe
 	return resp.GetStopAnswer(), err
 }
 
-// checkStopWithKeys objects if only gateways that would stop can decrypt some objects. Finding that out takes long in a
-// large store, so om is asked again afterwards.
+// checkStopWithKeys checks that all encrypted objects stay readable if the named servers stop. It adds a reason against
+// the stop for each needed key that no remaining gateway can use. before is om's earlier answer about the stop. Trying
+// the keys takes long in a large store, so om is asked again afterwards.
 func (c *Client) checkStopWithKeys(ctx context.Context, names []string,
 	before *ompb.StopAnswer) (*ompb.StopAnswer, error) {
 	failures, err := c.UnusableKeys(ctx)

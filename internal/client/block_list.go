@@ -20,7 +20,7 @@ type blockList struct {
 	locations map[uint64]*ompb.Replicas // by container
 	layout    *ompb.Layout              // stands for blocks and locations if the list is long
 	renewal   *ompb.GetKey              // request that returns the list again, with new block tokens
-	kept      time.Duration             // how long om keeps the blocks of a deleted object without a call of KeepBlocks
+	keptFor   time.Duration             // how long om keeps the blocks of a deleted object without a call of KeepBlocks
 }
 
 // locatedBlock is a block with its offset in an object, and its datanodes.
@@ -96,7 +96,7 @@ func (c *blockCursor) fetchPage(ctx context.Context, from, to uint64) (*ompb.Blo
 		if !omIsAway || !hasBegun {
 			return resp.GetBlockPage(), err
 		}
-		if time.Since(begun) >= c.kept || !ticks.Sleep(ctx, minKeepPause) {
+		if time.Since(begun) >= c.keptFor || !ticks.Sleep(ctx, minKeepPause) {
 			return resp.GetBlockPage(), err
 		}
 	}

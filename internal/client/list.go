@@ -28,8 +28,9 @@ type Listing struct {
 	Next           string // After of the next page
 }
 
-// ListObjects returns a page of a bucket's keys. For a past state, and for a fork that is being copied, a
-// truncated page can be short. It is empty only if o.EmptyAfter has passed.
+// ListObjects returns a page of a bucket's keys. For a past state, and for a fork that is being copied, om can return
+// short or empty pages before the end. ListObjects skips the empty ones, but only for the duration o.EmptyAfter if
+// that is set.
 func (c *Client) ListObjects(ctx context.Context, ref BucketRef, o ListOptions) (Listing, error) {
 	for start := time.Now(); ; {
 		page, err := c.listObjects(ctx, ref, o)

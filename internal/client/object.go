@@ -134,7 +134,7 @@ func (c *Client) lookUp(ctx context.Context, op *ompb.GetKey) (Object, error) {
 	o.Parts = PartList{c: c, parts: mapSlice(k.GetParts(), partFrom), layout: k.GetLayout(), encryption: o.Encryption}
 	o.blocks = blockList{
 		c: c, blocks: k.GetBlocks(), locations: r.GetLocations(), layout: k.GetLayout(),
-		kept: time.Duration(r.GetKeptNs()),
+		keptFor: time.Duration(r.GetKeptNs()),
 	}
 	return o, nil
 }

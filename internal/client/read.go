@@ -67,7 +67,7 @@ type objectReader struct {
 
 	// The speed of the caller.
 	watched  bool      // watch is running
-	offered  time.Time // when rest was last filled
+	filledAt time.Time // when rest was last filled
 	consumed int       // bytes since then
 	paused   bool      // at some time since then
 	slow     bool
@@ -84,13 +84,13 @@ func (r *objectReader) nextPiece() (piece, bool) {
 		r.pos = r.end
 		return piece{err: err}, true
 	}
-	// r.pos and b.start are offsets in the object, whereas from and last are offsets in the block. The object uses the
+	// r.pos and b.start are offsets in the object, whereas from and end are offsets in the block. The object uses the
 	// block from b.Offset on.
 	from := b.GetOffset() + r.pos - b.start
-	last := min(b.GetOffset()+b.GetLength(), from+r.end-r.pos)
+	end := min(b.GetOffset()+b.GetLength(), from+r.end-r.pos)
 	p := piece{start: b.start, block: b.Block, replicas: b.replicas, from: from}
 	size := uint64(r.c.cfg.ChunkSize)
-	p.to = min(last, from/size*size+size) // aligned, so that no unit is read twice
+	p.to = min(end, from/size*size+size) // aligned, so that no unit is read twice
 	r.pos += p.to - from
 	return p, true
 }
@@ -99,14 +99,14 @@ func (r *objectReader) nextPiece() (piece, bool) {
 func (r *objectReader) advance() error {
 	if len(r.rest) == 0 && r.err == nil {
 		if r.consumed > 0 { // the previous piece shows whether reading ahead is worth its memory
-			r.slow = isSlowCaller(r.consumed, time.Since(r.offered))
+			r.slow = isSlowCaller(r.consumed, time.Since(r.filledAt))
 		}
-		if !r.plan(0) { // no piece is left
+		if !r.ensurePending(0) { // no piece is left
 			r.err = io.EOF
 		} else if r.err = r.fetchFirst(); r.err == nil {
 			r.rest = r.pending[0].chunk.data
 		}
-		r.offered = time.Now()
+		r.filledAt = time.Now()
 		r.consumed = 0
 		r.paused = false
 	}
@@ -180,8 +180,9 @@ func (r *objectReader) WriteTo(w io.Writer) (written int64, err error) {
 // sliceSize is how many bytes of a download are out of reach while a slow client receives them: one TLS record.
 const sliceSize = 16 << 10
 
-// lend returns the next bytes, which the caller may keep for any time until it calls release. They are a whole piece if
-// nobody can be waiting for that memory, and otherwise a short copy.
+// lend returns the next bytes. The caller may keep them as long as it likes, and then calls release. A slow caller must
+// not hold memory for which other transfers queue. So lend hands over a whole piece only if its memory is outside that
+// queue, and otherwise a short copy.
 func (r *objectReader) lend() (data []byte, release func(), err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -21,10 +21,10 @@ const pauseAfter = 100 * time.Millisecond
 // pendingPiece is a piece that the caller has not consumed yet.
 type pendingPiece struct {
 	piece
-	memory *fairqueue.Grant
-	done   chan struct{} // nil if the piece is not in memory; closed when the fields below are valid
-	chunk  *chunk
-	failed error
+	memory   *fairqueue.Grant
+	done     chan struct{} // nil if the piece is not in memory; closed when the fields below are valid
+	chunk    *chunk
+	fetchErr error
 }
 
 // drop frees the memory of a piece that is not being fetched.
@@ -36,8 +36,9 @@ func (p *pendingPiece) drop() {
 	*p = pendingPiece{piece: p.piece}
 }
 
-// plan reports whether there are more than i pending pieces, after adding one if necessary.
-func (r *objectReader) plan(i int) bool {
+// ensurePending makes sure that r.pending[i] exists, by adding the next piece if necessary. It returns false if the
+// range has no further piece.
+func (r *objectReader) ensurePending(i int) bool {
 	if i == len(r.pending) {
 		if p, more := r.nextPiece(); more {
 			r.pending = append(r.pending, &pendingPiece{piece: p})
@@ -76,11 +77,11 @@ func (r *objectReader) fetchFirst() (err error) {
 	if r.ctx.Err() != nil { // every fetch ends soon after r.ctx
 		return ozerr.Ended(r.ctx, "reading")
 	}
-	return first.failed
+	return first.fetchErr
 }
 
 func (r *objectReader) readAhead() {
-	for i := 1; i <= r.c.cfg.Window && r.plan(i); i++ {
+	for i := 1; i <= r.c.cfg.Window && r.ensurePending(i); i++ {
 		if p := r.pending[i]; p.done == nil && !r.startInSpareMemory(p) {
 			return
 		}
@@ -125,7 +126,7 @@ func (r *objectReader) start(p *pendingPiece) {
 		if previous != nil {
 			<-previous
 		}
-		p.chunk, p.failed = r.fetchers[turn].fetchRenewing(r.ctx, p.piece)
+		p.chunk, p.fetchErr = r.fetchers[turn].fetchRenewing(r.ctx, p.piece)
 		p.memory.Shrink(chunkMemory(p.payloadSize())) // the ranges of shards are no longer needed
 	})
 }

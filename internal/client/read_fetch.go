@@ -60,14 +60,14 @@ func (f *fetcher) fetch(ctx context.Context, p piece) (*chunk, error) {
 			break
 		}
 		var a response
-		if a, err = f.round(ctx, p); err == nil {
+		if a, err = f.tryReplicas(ctx, p); err == nil {
 			f.list = a.list // the verified checksums, for the next pieces of the block
 			return a.chunk, nil
 		}
 		if ctx.Err() != nil {
 			break
 		}
-		moved := round == 0 && f.moved(ctx, &p)
+		moved := round == 0 && f.followMove(ctx, &p)
 		worthRetrying := moved || errors.Is(err, ozerr.Unavailable)
 		if ctx.Err() != nil || !worthRetrying {
 			break
@@ -79,10 +79,10 @@ func (f *fetcher) fetch(ctx context.Context, p piece) (*chunk, error) {
 	return nil, err
 }
 
-// round tries the replicas in turn. If one fails, or is late, it also tries the next one. The first
+// tryReplicas tries the replicas in turn. If one fails, or is late, it also tries the next one. The first
 // good response wins. Each call has its own goroutine, even on the only replica: a datanode in the same
 // process may not return while its disk hangs.
-func (f *fetcher) round(ctx context.Context, p piece) (response, error) {
+func (f *fetcher) tryReplicas(ctx context.Context, p piece) (response, error) {
 	if p.encoded() {
 		return f.readStripes(ctx, p)
 	}
@@ -94,7 +94,7 @@ func (f *fetcher) round(ctx context.Context, p piece) (response, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the other reads
 	responses := make(chan response, len(order))
-	latest := f.c.ask(ctx, order[0], p, f.list, responses)
+	latest := f.c.startRead(ctx, order[0], p, f.list, responses)
 	asked := 1
 	hedge := time.NewTimer(f.c.cfg.HedgeAfter)
 	defer hedge.Stop()
@@ -122,7 +122,7 @@ func (f *fetcher) round(ctx context.Context, p piece) (response, error) {
 			return response{}, ozerr.Ended(ctx, "reading")
 		}
 		if asked < len(order) {
-			latest = f.c.ask(ctx, order[asked], p, f.list, responses)
+			latest = f.c.startRead(ctx, order[asked], p, f.list, responses)
 			asked++
 			hedge.Reset(f.c.cfg.HedgeAfter)
 		}
@@ -150,10 +150,10 @@ func readError(n *commonpb.Node, err error) *ozerr.Error {
 	return e
 }
 
-// ask starts to read p from one replica, and later sends the verified response to a channel, which must not block.
-// It remembers a fault and reports it to om.
+// startRead reads p from one replica in the background. It sends the verified response to a channel, which must not
+// block. If the replica fails, the client remembers the fault and reports it to om.
 // known has the verified checksums of the block's units, or is nil if they have yet to be fetched.
-func (c *Client) ask(ctx context.Context, n *commonpb.Node, p piece, known *unitList, to chan<- response) *call {
+func (c *Client) startRead(ctx context.Context, n *commonpb.Node, p piece, known *unitList, to chan<- response) *call {
 	wantList := known == nil && p.block.GetBlockLength() > usualUnit // for one unit, om's checksum is enough
 	begun := time.Now()
 	var a response

@@ -19,12 +19,11 @@ import (
 // movedTimeout bounds the requests for the current replicas of a container.
 const movedTimeout = 2 * time.Second
 
-// moved asks om for the current datanodes of a container. During a long read, a repair may move its replicas,
-// or it may be encoded, and the old ones are deleted some time later. If they have changed, moved stores the
-// current ones in p and returns true.
-func (f *fetcher) moved(ctx context.Context, p *piece) bool {
+// followMove asks om whether the container of p has moved, and reports the answer. If so, it directs p and all later
+// pieces to the new datanodes. A repair or an encoding can move a container during a long read.
+func (f *fetcher) followMove(ctx context.Context, p *piece) bool {
 	id := p.block.GetId().GetContainer()
-	now := f.c.whereabouts(ctx, id)
+	now := f.c.locateContainer(ctx, id)
 	if now == nil || !hasMoved(p.replicas, now) {
 		return false
 	}
@@ -52,8 +51,8 @@ func hasMoved(old, now *ompb.Replicas) bool {
 	return reordered || !proto.Equal(now.Encoding, old.GetEncoding())
 }
 
-// whereabouts returns the datanodes of a container, or nil if om does not answer.
-func (c *Client) whereabouts(ctx context.Context, container uint64) *ompb.Replicas {
+// locateContainer returns the datanodes of a container, or nil if om does not answer.
+func (c *Client) locateContainer(ctx context.Context, container uint64) *ompb.Replicas {
 	ctx, cancel := context.WithTimeout(ctx, movedTimeout)
 	defer cancel()
 	op := &ompb.GetContainer{Container: container}
@@ -137,7 +136,7 @@ const firstKeep = time.Second
 // KeepBlocks periodically tells om, until ctx is done, that these blocks are still being read, so that they stay if
 // their object is deleted. kept is the time for which om keeps them after each message. Two messages in a row may fail.
 func (c *Client) KeepBlocks(ctx context.Context, blocks []*commonpb.Block, kept time.Duration) {
-	list := blockList{c: c, blocks: blocks, kept: kept}
+	list := blockList{c: c, blocks: blocks, keptFor: kept}
 	list.keep(ctx)
 }
 
@@ -145,16 +144,16 @@ func (c *Client) KeepBlocks(ctx context.Context, blocks []*commonpb.Block, kept 
 const blocksPerKeep = 10_000
 
 // keep tells om periodically, until ctx ends, that the blocks of the list are being read. After each request, om keeps
-// them for the duration l.kept, even if their object is deleted.
+// them for the duration l.keptFor, even if their object is deleted.
 func (l *blockList) keep(ctx context.Context) {
-	pause := max(l.kept/3, minKeepPause) // so that the blocks outlast a failed request
+	pause := max(l.keptFor/3, minKeepPause) // so that the blocks outlast a failed request
 	send := func(op *ompb.KeepBlocks) {
 		timed, cancel := context.WithTimeout(ctx, pause)
 		defer cancel()
 		_, _ = l.c.submit(timed, ompb.New(op))
 	}
 	// The first request comes early, because om deletes freed blocks within seconds while space is short.
-	for wait := min(pause, firstKeep); l.kept > 0 && ticks.Sleep(ctx, wait); wait = pause {
+	for wait := min(pause, firstKeep); l.keptFor > 0 && ticks.Sleep(ctx, wait); wait = pause {
 		if l.layout != nil {
 			send(&ompb.KeepBlocks{Layout: l.layout})
 		}

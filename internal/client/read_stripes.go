@@ -48,7 +48,7 @@ func (c *Client) stripesOf(block *commonpb.Block, where *ompb.Replicas) *StripeR
 	return r
 }
 
-// readStripes implements fetcher.round for an encoded container.
+// readStripes implements fetcher.tryReplicas for an encoded container.
 func (f *fetcher) readStripes(ctx context.Context, p piece) (response, error) {
 	if f.stripes == nil {
 		f.stripes = f.c.stripesOf(p.block, p.replicas)
@@ -164,8 +164,9 @@ func (r *StripeReader) readCells(ctx context.Context, holders []Holder, want blo
 	return joined, nil
 }
 
-// readCell returns n bytes of a piece, from offset at on. If too many pieces are damaged in that range, each of its
-// units may still have enough good ones.
+// readCell returns n bytes of a shard's piece, from offset at on. It reads or decodes them in one go. If too many
+// pieces are damaged for that, it tries again one checksum unit at a time, because the pieces may be damaged in
+// different units.
 func (r *StripeReader) readCell(ctx context.Context, holders []Holder, shard int, at uint64, n int) (*chunk, error) {
 	cell, err := r.c.readOrDecode(ctx, r.rangeOf(holders, shard, at, n))
 	isDamaged := err != nil && retryChance(err) == 0
@@ -261,8 +262,9 @@ func (r *StripeReader) Sums(ctx context.Context) ([]uint32, error) {
 	return r.sums, nil
 }
 
-// Describe finds the length and the checksum of a block that om does not know, and sets them in the block. A writer
-// that has ended a block early may have left a longer piece on one datanode, so Scheme.Data pieces must agree.
+// Describe fills in the length and the checksum of r's block, for a block that om does not know. It takes them from
+// the footers of the pieces. Scheme.Data footers must agree, because one datanode may have a longer piece if the writer
+// has ended the block early.
 func (r *StripeReader) Describe(ctx context.Context) error {
 	votes := map[string]int{}
 	var failure error = ozerr.New(ozerr.BlockNotFound, "fewer than %d pieces agree", r.scheme.Data)

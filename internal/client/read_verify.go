@@ -53,7 +53,7 @@ func (p *piece) verify(resp *dnpb.ReadResponse, payload []byte, known *unitList)
 			p.from, p.to, start, end, unit)
 	}
 	if known == nil || known.unit != unit {
-		list, err := p.prove(resp)
+		list, err := p.verifiedList(resp)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -80,8 +80,9 @@ func isWholeUnits(start, end, unit, blockLength uint64) bool {
 	return start%unit == 0 && endsUnit
 }
 
-// prove checks that the list in resp is complete and combines to the block's CRC32C.
-func (p *piece) prove(resp *dnpb.ReadResponse) (*unitList, error) {
+// verifiedList returns the unit checksums in a datanode's response, once they can be trusted: they must cover the whole
+// block, and combine to the CRC32C that om has for it.
+func (p *piece) verifiedList(resp *dnpb.ReadResponse) (*unitList, error) {
 	unit := uint64(resp.GetUnit())
 	length := p.block.GetBlockLength()
 	sums := resp.GetChecksums()

@@ -68,8 +68,9 @@ func (w *writer) leaveSlowNodes() error {
 	return nil
 }
 
-// untilQuickerLease returns the context for a write of n bytes to b. During a large first write, the context ends with
-// errNodeSlow when there is a quicker lease, because the writer still holds all bytes of the block.
+// untilQuickerLease returns the context for a write of n bytes to b. The context lets the writer escape from a slow
+// datanode: it ends with errNodeSlow once a lease on quicker datanodes is available. That applies only to a large
+// first write of a block. Later, the writer no longer has all bytes to start the block again elsewhere.
 func (w *writer) untilQuickerLease(b *openBlock, n int) (_ context.Context, stop func()) {
 	if b.off > 0 || n <= SmallBody {
 		return w.ctx, func() {}

@@ -154,8 +154,8 @@ type UndoStep struct {
 	ChangedBy  string
 	Refusal    error // why Restore would fail; nil: no reason is known
 
-	restore, otherwise *ompb.KeyToRestore
-	byAdministrator    bool
+	restore, fallback *ompb.KeyToRestore
+	byAdministrator   bool
 }
 
 // Change returns what has happened to the key: "created", "overwritten", "deleted", or "unsent" for Resends.
@@ -217,7 +217,7 @@ func undoStepFrom(s *ompb.UndoStep, byAdministrator bool) UndoStep {
 		Noncurrent: restore.GetNoncurrent() || restore.GetCopyOrder() != nil,
 		Deletes:    restore.GetDelete(), Resends: restore.GetResend(),
 		Changed: fromNS(s.GetRemovedNs()), ChangedBy: s.GetRemovedBy(), Refusal: ozerr.FromProto(s.GetRefusal()),
-		restore: restore, otherwise: s.GetOtherwise(), byAdministrator: byAdministrator,
+		restore: restore, fallback: s.GetOtherwise(), byAdministrator: byAdministrator,
 	}
 	step.Version.Key = restore.GetKey()
 	return step
@@ -238,25 +238,26 @@ type Restored struct {
 // steps that were carried out before it. If a client has written a key since the plan, the key's
 // deleted version is restored as a noncurrent version.
 func (c *Client) Restore(ctx context.Context, ref BucketRef, steps []UndoStep, expectedOwner string) (Restored, error) {
-	done, err := c.restore(ctx, ref, steps, expectedOwner)
-	// A step fails its precondition if a client has written the key. The plan's fallback for that case, otherwise,
-	// restores the version below the client's.
+	done, err := c.submitSteps(ctx, ref, steps, expectedOwner)
+	// A step fails its precondition if a client has written the key. Its fallback then restores the version below the
+	// client's.
 	var below []UndoStep
 	for i, failure := range done.Errs {
-		if s := steps[i]; errors.Is(failure, ozerr.PreconditionFailed) && s.otherwise != nil {
-			below = append(below, UndoStep{restore: s.otherwise, byAdministrator: s.byAdministrator})
+		if s := steps[i]; errors.Is(failure, ozerr.PreconditionFailed) && s.fallback != nil {
+			below = append(below, UndoStep{restore: s.fallback, byAdministrator: s.byAdministrator})
 		}
 	}
 	if err != nil || len(below) == 0 {
 		return done, err
 	}
-	more, err := c.restore(ctx, ref, below, expectedOwner)
+	more, err := c.submitSteps(ctx, ref, below, expectedOwner)
 	done.After = cmp.Or(more.After, done.After)
 	return done, cmp.Or(err, cmp.Or(more.Errs...))
 }
 
-// restore sends the steps to om, in as many requests as om needs.
-func (c *Client) restore(ctx context.Context, ref BucketRef, steps []UndoStep, expectedOwner string) (Restored, error) {
+// submitSteps sends the steps to om, in as many requests as om needs.
+func (c *Client) submitSteps(ctx context.Context, ref BucketRef, steps []UndoStep,
+	expectedOwner string) (Restored, error) {
 	var done Restored
 	for len(done.Errs) < len(steps) {
 		op := &ompb.RestoreKeys{

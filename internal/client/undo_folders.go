@@ -45,8 +45,8 @@ func parseUndoToken(o UndoOptions) (token undoToken, err error) {
 	return token, nil
 }
 
-// addFolder notes a restored key of an undo with a prefix. If the prefix is a folder, it is the only one. Otherwise
-// each top-level folder of the bucket is represented by its deepest folder that has all its restored keys.
+// addFolder adds the folder of a restored key to t.Folders. prefix is that of the undo. To keep the list short, folders
+// in the same tree are merged into their common parent. If the prefix is itself a folder, it stands for all of them.
 func (t *undoToken) addFolder(prefix, key string) {
 	folder := folderOf(key)
 	last := len(t.Folders) - 1 // the keys are sorted
@@ -85,11 +85,11 @@ func (o UndoOptions) canMixStates(isIncomplete bool) bool {
 	return !o.SingleKey && !revertsEverything
 }
 
-// describeFolders counts the newer objects in the restored folders, and in the folders around them. op is a request for
-// a page of the undo's plan, which began at a raft index.
+// describeFolders finds the folders in which an undo mixes restored objects with newer ones, which can break a table.
+// It counts the newer objects in each restored folder. op is a request for the undo's plan, and began is the raft
+// index at which the plan began.
 //
-// Only the user knows which of these folders is a table. So an enclosing folder is reported too, if it has newer
-// objects that the folders inside it do not account for.
+// A table may also span several folders. So an enclosing folder is reported too if it has further newer objects.
 func (c *Client) describeFolders(ctx context.Context, op *ompb.PlanUndo, began uint64,
 	restored []string) (folders []undowarning.Folder, err error) {
 	counter := newerCounter{client: c, undo: op, began: began, pagesLeft: maxCountedPages}

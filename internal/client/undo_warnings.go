@@ -30,8 +30,8 @@ func (c *Client) undoWarnings(ctx context.Context, ref BucketRef, o UndoOptions,
 	return slices.Concat(list, uploads), err
 }
 
-// unfinishedUploads warns of the uploads among the changes of a plan. They may be those of honest clients, and an abort
-// cannot be undone, so they stay.
+// unfinishedUploads warns of the open multipart uploads that match the undo's keys, user and period. The undo does not
+// abort them: they may belong to honest clients, and an abort cannot be undone.
 func (c *Client) unfinishedUploads(ctx context.Context, ref BucketRef, o UndoOptions,
 	plan *ompb.UndoPlan) (found undowarning.List, err error) {
 	next := UploadListOptions{Prefix: o.Prefix}

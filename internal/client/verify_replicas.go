@@ -54,7 +54,7 @@ func (c *Client) verifyReplica(ctx context.Context, b *commonpb.Block, replicas 
 	for from := b.GetOffset(); from < end; {
 		to := min(end, from/size*size+size) // aligned, so that no unit is read twice
 		responses := make(chan response, 1)
-		c.ask(ctx, n, piece{block: b, replicas: replicas, from: from, to: to}, nil, responses)
+		c.startRead(ctx, n, piece{block: b, replicas: replicas, from: from, to: to}, nil, responses)
 		a := <-responses
 		if a.err != nil {
 			return a.err

@@ -90,12 +90,12 @@ func (w *writer) stream(bucket BucketRef, source *bodySource) error {
 	defer stopProbing()
 	uncommitted := reservation{c: w.c, bucket: bucket} // counts the uncommitted bytes against the quotas
 	defer uncommitted.release()
-	for !w.last {
+	for !w.bodyEnded {
 		ch, err := w.nextChunk(source)
 		if err == nil {
 			err = w.add(ch)
 		}
-		if err == nil && !w.last {
+		if err == nil && !w.bodyEnded {
 			err = uncommitted.grow(w.ctx, source.delivered-uncommitted.total)
 			failpoint.Hit("client/mid-body")
 		}
@@ -127,7 +127,7 @@ type writer struct {
 	waiting      [][]byte
 	chunks       []*chunk // chunks[i] holds waiting[i]
 	waitingBytes int
-	last         bool // no more will follow
+	bodyEnded    bool // no more will follow
 }
 
 // openBlock is a block that is being written. Each of replicas holds its first off bytes, with
@@ -140,8 +140,8 @@ type openBlock struct {
 	// commitSent is true if a datanode may have committed the block, whatever the writer has heard.
 	commitSent bool
 
-	sums   []uint32 // with stripes: of the units of the block
-	pieces []uint32 // and the checksum of each piece so far, by shard
+	sums      []uint32 // with stripes: of the units of the block
+	pieceCRCs []uint32 // and the checksum of each piece so far, by shard
 }
 
 // add takes over a chunk and writes it, into more than one block if necessary.
@@ -149,7 +149,7 @@ func (w *writer) add(ch *chunk) error {
 	w.waiting = append(w.waiting, ch.data)
 	w.chunks = append(w.chunks, ch)
 	w.waitingBytes += len(ch.data)
-	w.last = ch.last
+	w.bodyEnded = ch.last
 	return w.flush()
 }
 
@@ -159,20 +159,20 @@ func (w *writer) flush() error {
 		if err := w.leaveSlowNodes(); err != nil {
 			return err
 		}
-		if err := w.open(); err != nil || w.waitsForStripe() {
+		if err := w.ensureBlock(); err != nil || w.waitsForStripe() {
 			return err
 		}
 		n, err := w.writeWithFailover()
 		if err != nil {
 			return err
 		}
-		w.drop(n)
+		w.dropWaiting(n)
 	}
 	return nil
 }
 
-// drop forgets the first n of the waiting bytes.
-func (w *writer) drop(n int) {
+// dropWaiting forgets the first n of the waiting bytes.
+func (w *writer) dropWaiting(n int) {
 	w.waitingBytes -= n
 	for len(w.waiting) > 0 && n >= len(w.waiting[0]) {
 		n -= len(w.waiting[0])
@@ -188,11 +188,11 @@ func (w *writer) drop(n int) {
 // end frees what the writer still holds.
 func (w *writer) end() {
 	w.abandon()
-	w.drop(w.waitingBytes)
+	w.dropWaiting(w.waitingBytes)
 }
 
-// open begins a block if there is none. It leaves out replicas on failed nodes if there are enough others.
-func (w *writer) open() error {
+// ensureBlock begins a block if there is none. It leaves out replicas on failed nodes if there are enough others.
+func (w *writer) ensureBlock() error {
 	if w.cur != nil {
 		return nil
 	}
@@ -222,7 +222,7 @@ func (w *writer) nextWrite(b *openBlock) (n int, commit bool) {
 	if free := int(b.size - b.off); n >= free {
 		return free, true
 	}
-	endsBody := w.last && n == w.waitingBytes
+	endsBody := w.bodyEnded && n == w.waitingBytes
 	isShortStripe := n < b.stripeSize() // only the last stripe of a block can be short
 	return n, endsBody || isShortStripe
 }
@@ -231,9 +231,9 @@ func (w *writer) nextWrite(b *openBlock) (n int, commit bool) {
 // it. The block then continues on those datanodes, and failed counts the others. If n is 0, write commits b
 // at its acknowledged length, even if datanodes have received more.
 func (w *writer) write(b *openBlock, n int, commit bool) (failed int, err error) {
-	prepare := w.copies
+	prepare := w.prepareCopies
 	if b.striped() {
-		prepare = w.stripe
+		prepare = w.prepareStripe
 	}
 	next := *b // b keeps its length and checksums until enough datanodes have acknowledged the write
 	out, err := prepare(&next, n, commit)
@@ -272,8 +272,8 @@ func (w *writer) write(b *openBlock, n int, commit bool) (failed int, err error)
 	return len(lost), nil
 }
 
-// copies prepares the write of n waiting bytes to the replicas of b, and updates the checksum of b.
-func (w *writer) copies(b *openBlock, n int, commit bool) (outgoing, error) {
+// prepareCopies prepares the write of n waiting bytes to the replicas of b, and updates the checksum of b.
+func (w *writer) prepareCopies(b *openBlock, n int, commit bool) (outgoing, error) {
 	var out outgoing
 	var data []byte
 	if n > 0 {
@@ -332,8 +332,8 @@ func (w *writer) abandon() {
 	w.alive.block.Store(nil)
 }
 
-// close adds the committed block to the list.
-func (w *writer) close() error {
+// finishBlock adds the committed block to the list.
+func (w *writer) finishBlock() error {
 	b := w.cur
 	w.cur = nil
 	w.alive.block.Store(nil)

@@ -51,7 +51,7 @@ func (w *writer) writeWithFailover() (int, error) {
 	var count failedWrites
 	begun := time.Now()
 	for ; count.allowAnother(w.c.cfg.Attempts); count.attempts++ {
-		if err := w.open(); err != nil {
+		if err := w.ensureBlock(); err != nil {
 			// After a full disk, om delays the request for a lease while it frees space. A timeout then only means that
 			// om needs longer.
 			omFreesSpace := errors.Is(err, ozerr.Timeout) && errors.Is(failure, ozerr.DiskFull)
@@ -64,7 +64,7 @@ func (w *writer) writeWithFailover() (int, error) {
 			if err := w.endBlockEarly(); err != nil {
 				return 0, err
 			}
-			if err := w.open(); err != nil {
+			if err := w.ensureBlock(); err != nil {
 				return 0, err
 			}
 		}
@@ -72,7 +72,7 @@ func (w *writer) writeWithFailover() (int, error) {
 		failed, err := w.write(w.cur, n, commit)
 		switch {
 		case err == nil && commit:
-			return n, w.close()
+			return n, w.finishBlock()
 		case err == nil && failed == 0:
 			return n, nil
 		case w.ctx.Err() != nil:
@@ -84,8 +84,8 @@ func (w *writer) writeWithFailover() (int, error) {
 		if errors.Is(err, ozerr.Timeout) {
 			count.silent++
 		}
-		// If too many datanodes have committed the whole block, it can no longer be truncated. The
-		// write must then be retried until the full datanodes accept it too.
+		// Usually the block now ends at its old length. But a datanode that has just committed it cannot shorten it.
+		// If too many have, the only way is to repeat the write until the full datanodes accept it too.
 		tooManyCommitted := commit && failed < w.cur.min // only the failed ones could still commit it shorter
 		mustFinish := tooManyCommitted && w.cur.off > 0  // without earlier bytes, the block can simply be given up
 		mustWait := count.attempts > 0 || mustFinish     // after a first failure, another block is tried at once
@@ -130,7 +130,7 @@ func (w *writer) endBlockEarly() error {
 		}
 		return ozerr.Wrap(ozerr.Unavailable, err, "commit block %d/%d", b.id.GetContainer(), b.id.GetLocal())
 	}
-	return w.close()
+	return w.finishBlock()
 }
 
 // ensureRepair makes sure that a block which lacks a replica gets it. om compares replicas only after their
@@ -165,12 +165,13 @@ func anyNodeStopping(lost []replicaError) bool {
 	return slices.ContainsFunc(lost, func(f replicaError) bool { return errors.Is(f.err, ozerr.NodeStopping) })
 }
 
-// checkAcks returns an error if too few replicas acknowledged a write. A replica may be missing because it has
-// failed, but not because it is full: then there may be no space to replace it. If full disks are the only reason,
-// the error is DiskFull, because a retry would not help soon.
+// checkAcks decides whether a write counts as stored. There are three rules:
+//   - At least b.min datanodes must have acknowledged it.
+//   - The first stripe of a block needs all its datanodes. If one fails, om can still offer a narrower scheme with the
+//     same parity.
+//   - No datanode may be full, because there may be no space to replace its replica.
 //
-// A striped block is begun only if all datanodes accept its first stripe. Otherwise om can offer a narrower
-// scheme with the same parity on the datanodes that work.
+// If full disks are the only obstacle, the error is DiskFull, because a retry would not help soon.
 func checkAcks(b *openBlock, acked int, lost []replicaError) error {
 	need := b.min
 	full := 0

@@ -27,14 +27,14 @@ type lease struct {
 	size     uint64 // most bytes in the block
 	expires  time.Time
 	token    []byte    // sent with every write; secure mode only
-	ends     time.Time // the block must be complete before this time; zero: no limit
+	commitBy time.Time // the block must be complete before this time; zero: no limit
 	// onFailedNodes allows replicas on nodes that failed recently: om had no leases without them.
 	onFailedNodes bool
 	knownSlow     []string // the nodes that were slow when om chose the replicas
 }
 
 // tokenExpiresSoon reports whether the block must be committed now, while its token is still valid.
-func (l *lease) tokenExpiresSoon() bool { return !l.ends.IsZero() && time.Now().After(l.ends) }
+func (l *lease) tokenExpiresSoon() bool { return !l.commitBy.IsZero() && time.Now().After(l.commitBy) }
 
 // blockKind says how a block is to be stored. Blocks of different kinds are in different containers.
 type blockKind struct {
@@ -246,7 +246,7 @@ func (p *leasePool) request(ctx context.Context, op *ompb.AllocateBlocks, onFail
 		if valid := time.Duration(granted.GetTokenValidNs()); valid > 0 {
 			// A block begins in the first half of its token's life. The last quarter is spare, as clocks may differ.
 			l.expires = asked.Add(min(time.Duration(granted.GetValidNs()), valid/2))
-			l.ends = asked.Add(valid / 4 * 3)
+			l.commitBy = asked.Add(valid / 4 * 3)
 		}
 		wellFormed := len(l.replicas) >= max(l.scheme.Shards(), 1) && l.size > 0
 		if wellFormed && p.usable(l, now) {

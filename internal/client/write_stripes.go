@@ -27,12 +27,12 @@ func (l *lease) shardOf(node *commonpb.Node) uint32 {
 
 // waitsForStripe reports whether to keep collecting until the waiting bytes fill a stripe.
 func (w *writer) waitsForStripe() bool {
-	return !w.last && w.waitingBytes < min(w.cur.stripeSize(), int(w.cur.size-w.cur.off))
+	return !w.bodyEnded && w.waitingBytes < min(w.cur.stripeSize(), int(w.cur.size-w.cur.off))
 }
 
-// stripe prepares the write of n waiting bytes as one stripe: a cell and a request for each shard of b. It updates the
-// checksums of b.
-func (w *writer) stripe(b *openBlock, n int, commit bool) (outgoing, error) {
+// prepareStripe prepares the write of n waiting bytes as one stripe: a cell and a request for each shard of b. It
+// updates the checksums of b.
+func (w *writer) prepareStripe(b *openBlock, n int, commit bool) (outgoing, error) {
 	length := b.off + uint64(n)
 	rest := n
 	// Append the checksum of each unit of the n bytes. The parts can be summed one by one, because only the last part
@@ -52,8 +52,9 @@ func (w *writer) stripe(b *openBlock, n int, commit bool) (outgoing, error) {
 		return outgoing{}, err
 	}
 	reqs := make([]*dnpb.WriteRequest, len(cells))
-	pieces := make([]uint32, len(cells))
-	copy(pieces, b.pieces) // the old checksums are needed again if this write fails
+	// w.request extends the checksum of each piece. It gets a copy, because a failed write needs the old ones again.
+	pieceCRCs := make([]uint32, len(cells))
+	copy(pieceCRCs, b.pieceCRCs)
 	for i, cell := range cells {
 		data := extent{length: len(cell)}
 		if i < b.scheme.Data && !commit { // the cell consists of whole units of the block, which were just summed
@@ -63,11 +64,11 @@ func (w *writer) stripe(b *openBlock, n int, commit bool) (outgoing, error) {
 		} else {
 			data.crc = crc32c.Sum(cell)
 		}
-		reqs[i] = w.request(b, stripe.CellsLength(b.scheme, b.off), &pieces[i], data, commit)
+		reqs[i] = w.request(b, stripe.CellsLength(b.scheme, b.off), &pieceCRCs[i], data, commit)
 		reqs[i].Shard = uint32(b.scheme.Shard(i))
 		reqs[i].Truncate = n == 0 // a commit without data drops the bytes after the acknowledged length
 	}
-	b.pieces = pieces
+	b.pieceCRCs = pieceCRCs
 	out.to = func(node *commonpb.Node) (*dnpb.WriteRequest, []byte) {
 		i := slices.Index(b.lease.replicas, node)
 		return reqs[i], cells[i]
@@ -75,7 +76,9 @@ func (w *writer) stripe(b *openBlock, n int, commit bool) (outgoing, error) {
 	return out, nil
 }
 
-// cut returns what each shard gets of the first n waiting bytes. Chunks that are whole cells are sent without a copy.
+// cut turns the first n waiting bytes into the data and parity cells of one stripe, each followed by the trailer.
+// out holds the memory of the cells until they are sent. If each waiting chunk is exactly one data cell, the chunks are
+// used in place, and only the parity needs new memory.
 func (w *writer) cut(s Scheme, n int, trailer []byte) (out outgoing, cells [][]byte, err error) {
 	isPartial := func(part []byte) bool { return len(part) != stripe.Cell }
 	isPlainStripe := n == int(stripe.Size(s)) && trailer == nil

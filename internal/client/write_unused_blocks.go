@@ -63,14 +63,15 @@ func (c *Client) commit(ctx context.Context, blocks []*commonpb.Block, req *ompb
 	}
 	resp, err := c.submitOnce(ctx, req)
 	if err != nil {
-		return nil, c.refused(blocks, err)
+		return nil, c.commitFailed(blocks, err)
 	}
 	return resp, nil
 }
 
-// refused handles the failure of a commit, and returns the error for the caller. A refusal of the request is final, so
-// the blocks are given back: om remembers its response, and a delayed repetition of the request cannot use them.
-func (c *Client) refused(blocks []*commonpb.Block, err error) error {
+// commitFailed decides what happens to the blocks of a failed commit, and returns the error for the caller. It gives
+// them back only if om has refused the request. That is safe because om remembers its response, so a delayed
+// repetition of the request cannot use them.
+func (c *Client) commitFailed(blocks []*commonpb.Block, err error) error {
 	switch ozerr.CodeOf(err) {
 	case ozerr.Unavailable, ozerr.Timeout, ozerr.Canceled, ozerr.Internal, ozerr.NotLeader, ozerr.DiskFull,
 		ozerr.DiskFailed, ozerr.AdminKeyRefused:

@@ -143,7 +143,8 @@ func chainTo(path string) ([]string, error) {
 	return nil, fmt.Errorf("%s: %w", path, os.ErrNotExist)
 }
 
-// verifyChain returns the last of the files up to which all are intact and without a gap, "" if there is none.
+// verifyChain verifies a base and its files of changes, in order. It stops at the first damaged file or gap. Even
+// then it returns the path and the header of the last good file. The path is "" if the base itself is bad.
 func verifyChain(files []string) (last string, h Header, err error) {
 	for _, path := range files {
 		next, err := Verify(path)

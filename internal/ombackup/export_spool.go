@@ -140,10 +140,10 @@ func (s *Spool) begin(ctx context.Context, req *ompb.GetBackup) (string, error) 
 	case <-ctx.Done():
 		return "", ozerr.Wrap(ozerr.Timeout, ctx.Err(), "waiting for another backup to be made")
 	}
-	if id := s.recent(req); id != "" {
+	if id := s.joinRecent(req); id != "" {
 		return id, nil
 	}
-	if err := s.tidy(func(f *spooled) bool { return f.readers <= 0 || isIdle(f) }); err != nil {
+	if err := s.removeWhere(func(f *spooled) bool { return f.readers <= 0 || isIdle(f) }); err != nil {
 		return "", ozerr.Wrap(ozerr.Internal, err, "remove old backups")
 	}
 	s.mu.Lock()
@@ -176,10 +176,9 @@ func (s *Spool) begin(ctx context.Context, req *ompb.GetBackup) (string, error) 
 	return id, nil
 }
 
-// recent returns the id of a backup that was created for another caller and is recent enough for
-// this one, or "".
-// It counts the caller as a reader of that backup.
-func (s *Spool) recent(req *ompb.GetBackup) string {
+// joinRecent lets a caller share a backup that was made for another one. If a backup is recent enough for the request,
+// joinRecent adds a reader to it and returns its id. Otherwise it returns "".
+func (s *Spool) joinRecent(req *ompb.GetBackup) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, f := range s.files {
@@ -198,8 +197,8 @@ func (s *Spool) recent(req *ompb.GetBackup) string {
 // isIdle reports whether a backup has not been read for spoolIdle.
 func isIdle(f *spooled) bool { return time.Since(f.used) > spoolIdle }
 
-// tidy removes backups that are not needed, and files of an earlier process.
-func (s *Spool) tidy(needless func(*spooled) bool) error {
+// removeWhere removes backups that are not needed, and files of an earlier process.
+func (s *Spool) removeWhere(needless func(*spooled) bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.files, func(_ string, f *spooled) bool { return needless(f) })
@@ -231,9 +230,9 @@ func (s *Spool) Tidy() error {
 		return nil
 	}
 	select {
-	case s.making <- struct{}{}: // a lock: tidy would delete the unfinished file of a running export
+	case s.making <- struct{}{}: // a lock: removeWhere would delete the unfinished file of a running export
 		defer func() { <-s.making }()
-		return s.tidy(isIdle)
+		return s.removeWhere(isIdle)
 	default:
 		return nil // each new backup removes old ones first
 	}

@@ -32,12 +32,12 @@ type Source interface {
 	Submit(context.Context, *ompb.Request) (*ompb.Response, error)
 }
 
-// Sources returns the oms that can serve a backup, followers first, to reduce the load of the
-// leader. A backup that includes the raft index atLeast contains everything that was acknowledged
-// before the call. led is false if no leader answers. Then there is no such guarantee.
+// Sources returns the oms that can serve a backup. Followers come first, to reduce the load of the leader.
+// atLeast is the leader's raft index: a backup must reach it to have all that was acknowledged before the call.
+// If no leader answers, led is false, and that index is unknown.
 //
-// A recovered leader that no datanode follows refuses backups. It counts only if no other om leads, because then its
-// refusal tells the operator what to do.
+// An unadopted leader is a recovered one that no datanode follows yet. It refuses backups. It is returned only if no
+// other om leads, because then its refusal tells the operator what to do.
 func Sources[S Source](ctx context.Context, oms []S) (sources []S, atLeast uint64, led bool) {
 	var leaders, unadopted, followers []S
 	var unadoptedIndex uint64
@@ -66,10 +66,10 @@ func Sources[S Source](ctx context.Context, oms []S) (sources []S, atLeast uint6
 }
 
 // Fetch copies a backup from om to dir and returns its path when it is verified and durable. The
-// path is "" if nothing has changed since want.Have. take is called before each part with its
+// path is "" if nothing has changed since want.Have. throttle is called before each part with its
 // size and may delay it; nil: no limit. With want.Term it copies changes, or returns ErrNeedsBase.
 func Fetch(ctx context.Context, om Source, want *ompb.GetBackup, dir string,
-	take func(context.Context, int) error) (path string, h Header, err error) {
+	throttle func(context.Context, int) error) (path string, h Header, err error) {
 	wantsChanges := want.Term > 0
 	timeout := beginTimeout
 	if wantsChanges { // they need no export
@@ -94,7 +94,8 @@ func Fetch(ctx context.Context, om Source, want *ompb.GetBackup, dir string,
 			err = errors.Join(err, os.Remove(f.Name()))
 		}
 	}()
-	if err := errors.Join(copyParts(&parts{ctx: ctx, om: om, last: first, take: take}, f), f.Close()); err != nil {
+	incoming := &parts{ctx: ctx, om: om, current: first, throttle: throttle}
+	if err := errors.Join(copyParts(incoming, f), f.Close()); err != nil {
 		return "", h, err
 	}
 	if h, err = Verify(f.Name()); err != nil {
@@ -131,7 +132,7 @@ func Stream(ctx context.Context, om Source, want *ompb.GetBackup) (Header, io.Re
 		return Header{}, nil, err
 	}
 	// The end of the file, with its length and checksum, is cut off, because it is no part of the compressed stream.
-	in := bufio.NewReader(io.LimitReader(&parts{ctx: ctx, om: om, last: first}, int64(first.Size)-endSize))
+	in := bufio.NewReader(io.LimitReader(&parts{ctx: ctx, om: om, current: first}, int64(first.Size)-endSize))
 	h, err := readHeader(in)
 	if err != nil {
 		return h, nil, err
@@ -145,23 +146,23 @@ func Stream(ctx context.Context, om Source, want *ompb.GetBackup) (Header, io.Re
 
 // parts reads a file from om.
 type parts struct {
-	ctx    context.Context
-	om     Source
-	take   func(context.Context, int) error
-	last   *ompb.BackupPart // with the data that have not been read yet
-	offset uint64
+	ctx      context.Context
+	om       Source
+	throttle func(context.Context, int) error
+	current  *ompb.BackupPart // with the data that have not been read yet
+	offset   uint64
 }
 
-// Read returns the rest of the last part, and fetches the next part from om when that is used up.
+// Read returns the rest of the current part, and fetches the next part from om when that is used up.
 func (p *parts) Read(b []byte) (int, error) {
-	if len(p.last.GetData()) == 0 {
-		id := p.last.GetId()
-		size := p.last.GetSize()
+	if len(p.current.GetData()) == 0 {
+		id := p.current.GetId()
+		size := p.current.GetSize()
 		if p.offset >= size {
 			return 0, io.EOF
 		}
-		if p.take != nil { // the caller limits the rate
-			if err := p.take(p.ctx, partSize); err != nil {
+		if p.throttle != nil { // the caller limits the rate
+			if err := p.throttle(p.ctx, partSize); err != nil {
 				return 0, err
 			}
 		}
@@ -174,10 +175,10 @@ func (p *parts) Read(b []byte) (int, error) {
 			return 0, ozerr.New(ozerr.Unavailable,
 				"the metadata server sent a part of another backup at byte %d of %d", p.offset, size)
 		}
-		p.last = next
+		p.current = next
 	}
-	n := copy(b, p.last.Data)
-	p.last.Data = p.last.Data[n:]
+	n := copy(b, p.current.Data)
+	p.current.Data = p.current.Data[n:]
 	p.offset += uint64(n)
 	return n, nil
 }

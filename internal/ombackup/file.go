@@ -149,7 +149,7 @@ func openFile(path string) (h Header, stream io.ReadCloser, err error) {
 			err = errors.Join(damaged(path, err), f.Close())
 		}
 	}()
-	length, err := checkSum(f)
+	length, err := verifyChecksum(f)
 	if err != nil {
 		return h, nil, err
 	}
@@ -175,9 +175,9 @@ func (o *opened) Close() error {
 	return o.file.Close()
 }
 
-// checkSum verifies the file against the checksum at its end. It returns the length of the file
+// verifyChecksum verifies the file against the checksum at its end. It returns the length of the file
 // without the end.
-func checkSum(f *os.File) (length int64, err error) {
+func verifyChecksum(f *os.File) (length int64, err error) {
 	info, err := f.Stat()
 	if err != nil {
 		return 0, err

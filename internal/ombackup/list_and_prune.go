@@ -110,8 +110,9 @@ func Find(path string) (found string, h Header, skipped []error, err error) {
 	return findInFolder(path)
 }
 
-// findInFolder returns the path and the header of the newest file in a directory up to which a base and its changes are
-// intact. skipped has the errors of damaged files that might have been newer.
+// findInFolder finds the newest state that can be restored from a directory. It follows each base through its intact
+// files of changes, and returns the path and the header of the file that reaches furthest. skipped has the errors of
+// damaged files that might have been newer.
 func findInFolder(path string) (found string, h Header, skipped []error, _ error) {
 	all, err := List(path)
 	if err != nil {

@@ -27,8 +27,8 @@ type choice struct {
 	cluster     string
 	hasMajority bool // more than half of the configured oms belong to it
 	final       bool
-	since       time.Time // when the client chose the cluster
-	at          time.Time // when the oms were asked last
+	chosenAt    time.Time // when the client chose the cluster
+	askedAt     time.Time // when the oms were asked last
 }
 
 const (
@@ -46,7 +46,7 @@ func (c *Client) Cluster(ctx context.Context) (string, error) {
 		return c.findCluster(ctx)
 	}
 	// An early choice may be wrong, because some oms may have been down. It is used while they are asked again.
-	if !current.final && time.Since(current.at) > askAgain {
+	if !current.final && time.Since(current.askedAt) > askAgain {
 		c.confirmCluster(current)
 	}
 	return current.cluster, nil
@@ -73,7 +73,7 @@ func (c *Client) findCluster(ctx context.Context) (string, error) {
 func (c *Client) confirmCluster(old *choice) {
 	// Only the caller who succeeds in updating the time asks, so concurrent requests cause one round of questions.
 	waiting := *old
-	waiting.at = time.Now()
+	waiting.askedAt = time.Now()
 	if !c.choice.CompareAndSwap(old, &waiting) || !c.addWorkUnlessClosed() {
 		return
 	}
@@ -90,7 +90,7 @@ func (c *Client) confirmCluster(old *choice) {
 func (c *Client) served() {
 	current := c.choice.Load()
 	mayBecomeFinal := !current.final && current.hasMajority
-	if !mayBecomeFinal || time.Since(current.since) < trial {
+	if !mayBecomeFinal || time.Since(current.chosenAt) < trial {
 		return
 	}
 	next := *current
@@ -107,8 +107,8 @@ func (ch *choice) outranks(next *choice) bool {
 	return ch.hasMajority && nextIsWeak
 }
 
-// choose uses next from now on, unless the present choice is better founded. If that changes the cluster, all
-// connections are renewed.
+// choose makes next the cluster that the client belongs to, unless the present choice outranks it. If the cluster
+// changes, choose replaces all connections, because each has been checked against the old cluster.
 func (c *Client) choose(next *choice) {
 	var old *choice
 	for {
@@ -117,7 +117,7 @@ func (c *Client) choose(next *choice) {
 			return
 		}
 		if old != nil && old.cluster == next.cluster {
-			next.since = old.since
+			next.chosenAt = old.chosenAt
 		}
 		if c.choice.CompareAndSwap(old, next) {
 			break
@@ -206,7 +206,7 @@ func (c *Client) askCluster(ctx context.Context) (*choice, error) {
 		}
 		all = append(all, a.info)
 		if id, oms := ompb.MainCluster(all); id != "" && oms > len(c.configured)/2 {
-			return &choice{cluster: id, hasMajority: true, since: time.Now(), at: time.Now()}, nil
+			return &choice{cluster: id, hasMajority: true, chosenAt: time.Now(), askedAt: time.Now()}, nil
 		}
 	}
 	return c.chooseWithoutMajority(all, failed)
@@ -225,7 +225,7 @@ func (c *Client) chooseWithoutMajority(all []*ompb.GroupInfo, failed []error) (*
 			"%d of the %d configured metadata servers must belong to the same cluster, and %d of them do: %s",
 			len(c.configured)/2+1, len(c.configured), oms, "start the others, or correct their addresses")
 	case id != "":
-		return &choice{cluster: id, since: time.Now(), at: time.Now()}, nil
+		return &choice{cluster: id, chosenAt: time.Now(), askedAt: time.Now()}, nil
 	case oms > 0:
 		return nil, ozerr.New(ozerr.NotLeader,
 			"the configured metadata servers belong to different clusters: %s", describe(all))

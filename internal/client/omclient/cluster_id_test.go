@@ -78,7 +78,7 @@ func TestClusterIsConfirmed(t *testing.T) {
 	for _, om := range []*fakeOM{second, third} {
 		om.setGroup(inCluster("CID-1"))
 	}
-	c.choice.Load().at = time.Time{} // long ago
+	c.choice.Load().askedAt = time.Time{} // long ago
 	untilCluster(t, c, "CID-1")
 	before := first.calls()
 	mustAnswer(t, c)
@@ -95,7 +95,7 @@ func TestClusterThatNeverServed(t *testing.T) {
 	c := newClient(t, Options{Budget: budget}, om.addr)
 	longAgo := func() {
 		old := *c.choice.Load()
-		old.since, old.at = time.Time{}, time.Time{}
+		old.chosenAt, old.askedAt = time.Time{}, time.Time{}
 		c.choice.Store(&old)
 	}
 	if _, err := c.Submit(context.Background(), request()); !errors.Is(err, ozerr.Unavailable) {

@@ -24,7 +24,7 @@ func (c *Client) try(ctx context.Context, o *OM, req *ompb.Request) (*ompb.Respo
 	}
 	ctx, abandon := context.WithCancelCause(ctx)
 	defer abandon(nil)
-	watch := time.AfterFunc(c.opts.SuspectAfter, func() { c.suspect(ctx, o, abandon) })
+	watch := time.AfterFunc(c.opts.SuspectAfter, func() { c.watchForNewLeader(ctx, o, abandon) })
 	defer watch.Stop()
 	resp, err := o.Submit(ctx, req)
 	if moved, ok := context.Cause(ctx).(*ozerr.Error); ok && err != nil {
@@ -33,15 +33,15 @@ func (c *Client) try(ctx context.Context, o *OM, req *ompb.Request) (*ompb.Respo
 	return resp, err
 }
 
-// suspect asks the other oms for the leader until ctx ends. If they follow another leader than
+// watchForNewLeader asks the other oms for the leader until ctx ends. If they follow another leader than
 // o, it abandons the attempt.
-func (c *Client) suspect(ctx context.Context, o *OM, abandon context.CancelCauseFunc) {
+func (c *Client) watchForNewLeader(ctx context.Context, o *OM, abandon context.CancelCauseFunc) {
 	if !c.addWorkUnlessClosed() {
 		return
 	}
 	defer c.wg.Done()
 	for ctx.Err() == nil {
-		if addr := c.leaderBeside(ctx, o); addr != "" && addr != o.addr {
+		if addr := c.askOthersForLeader(ctx, o); addr != "" && addr != o.addr {
 			abandon(&ozerr.Error{Code: ozerr.Unavailable, Detail: addr,
 				Message: "the metadata server at " + o.addr + " does not answer, and the others follow " + addr})
 			return
@@ -63,14 +63,14 @@ func (c *Client) addWorkUnlessClosed() bool {
 	return true
 }
 
-// leaderBeside returns the address of the leader that the oms other than o follow, in the newest term;
-// "" if there is none. Concurrent callers share one round of requests.
-func (c *Client) leaderBeside(ctx context.Context, o *OM) string {
+// askOthersForLeader asks all oms except o whom they follow, and returns that leader's address, or "". If they
+// disagree, the newest term wins. Concurrent callers share one round of requests.
+func (c *Client) askOthersForLeader(ctx context.Context, o *OM) string {
 	if c.asking.LockContext(ctx) != nil {
 		return ""
 	}
 	defer c.asking.Unlock()
-	if c.answered.of == o && time.Since(c.answered.at) < c.opts.SuspectAfter/2 {
+	if c.answered.target == o && time.Since(c.answered.askedAt) < c.opts.SuspectAfter/2 {
 		return c.answered.leader
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
@@ -99,8 +99,8 @@ func (c *Client) leaderBeside(ctx context.Context, o *OM) string {
 			leader = addr
 		}
 	}
-	c.answered.of = o
-	c.answered.at = time.Now()
+	c.answered.target = o
+	c.answered.askedAt = time.Now()
 	c.answered.leader = leader
 	return leader
 }

@@ -66,13 +66,13 @@ type Client struct {
 	mu     sync.Mutex
 	all    []*OM // configured, and those learned from hints
 	closed bool
-	wg     sync.WaitGroup // goroutines of suspect and confirmCluster
+	wg     sync.WaitGroup // goroutines of watchForNewLeader and confirmCluster
 
 	asking   ticks.Mutex // held while the oms are asked for the leader
 	answered struct {    // the last response
-		of     *OM
-		at     time.Time
-		leader string
+		target  *OM
+		askedAt time.Time
+		leader  string
 	}
 
 	progress progress

@@ -48,7 +48,7 @@ func (c *Client) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 		if !errors.Is(last, ozerr.NotLeader) || errors.Is(err, ozerr.NotLeader) {
 			last = err // the response of an om says more than a failed connection to another one
 		}
-		leader := c.hinted(err)
+		leader := c.hintedLeader(err)
 		if errors.Is(err, ozerr.NotLeader) && time.Since(began) > c.progressInterval() {
 			c.watchElection(ctx, target, leader) // callers wait longer if a slow disk delays the election
 		}
@@ -111,9 +111,8 @@ func neverSent(err error) bool {
 	return errors.As(err, &failed) && failed.Op == "dial"
 }
 
-// giveUp returns the error for the caller when the time is up. It contains the last response of an
-// om, if there was one.
-// last is the most telling error of the attempts so far, or nil, and err is that of the final attempt.
+// giveUp returns the error for the caller when ctx has ended. It reports last, the most telling error of the earlier
+// attempts. If there is none, it reports err, the error of the final attempt. NotLeader becomes Unavailable.
 func giveUp(ctx context.Context, last, err error) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return &ozerr.Error{Code: ozerr.Canceled,
@@ -129,8 +128,8 @@ func giveUp(ctx context.Context, last, err error) error {
 		Message: fmt.Sprintf("no answer from the metadata server in time: %v", last), Err: last}
 }
 
-// hinted returns the om that an error names as the leader, or nil.
-func (c *Client) hinted(err error) *OM {
+// hintedLeader returns the om that an error names as the leader, or nil.
+func (c *Client) hintedLeader(err error) *OM {
 	var e *ozerr.Error
 	if !errors.As(err, &e) {
 		return nil

@@ -18,10 +18,10 @@ import (
 type progress struct {
 	last atomic.Pointer[time.Time]
 
-	asking ticks.Mutex // held while the oms are asked; guards the last round
-	of     *OM
-	at     time.Time
-	result time.Time
+	asking  ticks.Mutex // held while the oms are asked; guards the last round
+	target  *OM
+	askedAt time.Time
+	result  time.Time
 }
 
 // SlowProgress returns when a slow disk for which a request was waiting last made progress, or the zero time.
@@ -36,15 +36,14 @@ func (c *Client) SlowProgress() time.Time {
 // and may be little longer than one attempt.
 func (c *Client) progressInterval() time.Duration { return c.opts.AttemptTimeout / 5 }
 
-// attemptContext returns the context for one attempt at o. The attempt gets another AttemptTimeout as long as a slow
-// disk has made progress within the Budget, because a repetition would have to wait for the log all over again.
+// attemptContext returns the context for one attempt at o. It normally ends after AttemptTimeout. That time starts
+// anew while a slow disk of the oms makes progress, because a repeated request would wait for the log all over again.
 func (c *Client) attemptContext(ctx context.Context, o *OM) (context.Context, context.CancelFunc) {
-	// The oms must be asked for progress several times during an attempt. So the timeout is only one progressInterval:
-	// when it expires, WithTimeout calls the callback, and starts it again from the returned time. Returning the
-	// present thus grants another interval. No time after lastInterval is returned, which ends the attempt.
+	// The callback runs after each progressInterval, and returns when the next interval begins: now, but no later than
+	// lastInterval. The context ends when that last interval is over. Recent progress postpones it.
 	lastInterval := time.Now().Add(c.opts.AttemptTimeout - c.progressInterval())
 	return diskprogress.WithTimeout(ctx, c.progressInterval(), func(ctx context.Context) time.Time {
-		if time.Since(c.progressBehind(ctx, o)) < c.opts.Budget {
+		if time.Since(c.lastDiskProgress(ctx, o)) < c.opts.Budget {
 			lastInterval = time.Now().Add(c.opts.AttemptTimeout - c.progressInterval())
 		}
 		if time.Now().Before(lastInterval) {
@@ -54,9 +53,9 @@ func (c *Client) attemptContext(ctx context.Context, o *OM) (context.Context, co
 	})
 }
 
-// progressBehind returns the last progress of the disks for which o may be waiting. Concurrent callers share one round
-// of requests.
-func (c *Client) progressBehind(ctx context.Context, o *OM) time.Time {
+// lastDiskProgress returns when a slow disk of any om last made progress, for a request that waits at o. Concurrent
+// callers share one round of questions.
+func (c *Client) lastDiskProgress(ctx context.Context, o *OM) time.Time {
 	if c.opts.Progress != nil {
 		return c.opts.Progress()
 	}
@@ -69,11 +68,11 @@ func (c *Client) progressBehind(ctx context.Context, o *OM) time.Time {
 		return time.Time{}
 	}
 	defer p.asking.Unlock()
-	hasRecentResult := p.of == o && time.Since(p.at) < c.opts.SuspectAfter
+	hasRecentResult := p.target == o && time.Since(p.askedAt) < c.opts.SuspectAfter
 	if !hasRecentResult {
 		last := c.askForProgress(o)
-		p.of = o
-		p.at = time.Now()
+		p.target = o
+		p.askedAt = time.Now()
 		p.result = last
 		c.noteProgress(last)
 	}
@@ -89,7 +88,7 @@ func (c *Client) watchElection(ctx context.Context, o, named *OM) {
 			c.noteProgress(last)
 		}
 	case o: // o is handing over its leadership, and waits for the disk of its successor
-		c.progressBehind(ctx, o) // also notes the progress
+		c.lastDiskProgress(ctx, o) // also notes the progress
 	}
 }
 

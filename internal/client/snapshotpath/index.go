@@ -59,9 +59,11 @@ func Index(ctx context.Context, s Store, bucket client.BucketRef, o client.ListO
 	return folders(names, o), nil
 }
 
-// folders returns a page of the folders in Root: those of the snapshots in names, and a time if the prefix is one.
-// Without snapshots it lists a folder for the current time, because tools that mount a bucket would take an empty Root
-// for a missing one.
+// folders returns a page of the folders in Root. names has those of the snapshots. Every time has a folder too, but
+// that is listed in only two cases:
+//   - The prefix names the time, as in .snapshot/2026-01-02T15:04:05Z.
+//   - Root would be empty. It then shows the current time, because tools that mount a bucket would take an empty
+//     folder for a missing one.
 func folders(names []string, o client.ListOptions) client.Listing {
 	isFirstPageOfRoot := o.Prefix == Root && o.After == ""
 	if _, err := time.Parse(time.RFC3339, strings.TrimPrefix(o.Prefix, Root)); err == nil {

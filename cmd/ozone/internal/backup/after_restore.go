@@ -35,7 +35,7 @@ func wait(ctx context.Context, s *cli.Session, c *client.Client) error {
 	bar := cli.ShowWork(ctx, s.Err, c, cli.WorkOfKinds(ompb.WorkRestore, ompb.WorkRebuild))
 	err := restore.Wait(ctx, c, bar)
 	bar.Close()
-	return s.Done(err, "All objects are on the disks. The backup is not read any more.\n")
+	return s.PrintIfOK(err, "All objects are on the disks. The backup is not read any more.\n")
 }
 
 func newResumeCommand(s *cli.Session) *cobra.Command {
@@ -75,23 +75,23 @@ func resume(ctx context.Context, s *cli.Session, c *client.Client, overwriteRepl
 	}
 	isTrial := state.Restore.Paused
 	if isTrial && !overwriteReplicas {
-		if err := spareReplicas(ctx, c); err != nil {
+		if err := checkReplicasSafe(ctx, c); err != nil {
 			return err
 		}
 	}
 	if isTrial && !force {
-		if err := spareOriginal(ctx, c); err != nil {
+		if err := checkOriginalStopped(ctx, c); err != nil {
 			return err
 		}
 	}
-	if err := s.Done(c.ResumeAfterRestore(ctx), "The store is not a trial any more.\n"); err != nil {
+	if err := s.PrintIfOK(c.ResumeAfterRestore(ctx), "The store is not a trial any more.\n"); err != nil {
 		return err
 	}
-	return nameUnchecked(ctx, s, c)
+	return printUnverifiedReplicas(ctx, s, c)
 }
 
-// spareOriginal fails if the original may still write to the backup.
-func spareOriginal(ctx context.Context, c *client.Client) error {
+// checkOriginalStopped fails if the original may still write to the backup.
+func checkOriginalStopped(ctx context.Context, c *client.Client) error {
 	if err := backup.CheckOriginalStopped(ctx, c); err != nil {
 		return ozerr.New(ozerr.InvalidRequest, "%v. If the original is stopped for good, and this store has all that "+
 			"you want, add --force", err)
@@ -99,8 +99,8 @@ func spareOriginal(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
-// nameUnchecked names each replica that may lack objects.
-func nameUnchecked(ctx context.Context, s *cli.Session, c *client.Client) error {
+// printUnverifiedReplicas names each replica that may lack objects.
+func printUnverifiedReplicas(ctx context.Context, s *cli.Session, c *client.Client) error {
 	targets, err := c.ListTargets(ctx, client.BucketRef{})
 	for _, t := range targets {
 		mayLackObjects := t.Enabled && t.WhyUnverified != ""
@@ -111,8 +111,8 @@ func nameUnchecked(ctx context.Context, s *cli.Session, c *client.Client) error 
 	return err
 }
 
-// spareReplicas fails if old changes wait for a target that keeps no versions.
-func spareReplicas(ctx context.Context, c *client.Client) error {
+// checkReplicasSafe fails if old changes wait for a target that keeps no versions.
+func checkReplicasSafe(ctx context.Context, c *client.Client) error {
 	targets, err := c.ListTargets(ctx, client.BucketRef{})
 	for _, t := range targets {
 		getsOldChanges := t.Enabled && t.Waiting+t.Failed > 0

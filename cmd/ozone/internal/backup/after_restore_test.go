@@ -28,7 +28,7 @@ func TestResumeSparesReplicas(t *testing.T) {
 		check(nil, err)
 		check(nil, replication.AddRule(ctx, c, target, replication.RuleOptions{}))
 		check(c.PutObject(ctx, client.KeyRef{BucketRef: ref, Key: "k"}, strings.NewReader("old"), client.PutOptions{}))
-		if err := spareReplicas(ctx, c); (err != nil) != (name == "objects") {
+		if err := checkReplicasSafe(ctx, c); (err != nil) != (name == "objects") {
 			t.Errorf("with a target that keeps %s: %v", name, err)
 		}
 	}
@@ -40,7 +40,7 @@ func TestResumeSparesReplicas(t *testing.T) {
 		waiting[i].Error = "refused"
 	}
 	check(nil, c.FinishUnsent(ctx, &targets[0], waiting))
-	if spareReplicas(ctx, c) == nil {
-		t.Error("spareReplicas ignores failed changes, although those are sent again too")
+	if checkReplicasSafe(ctx, c) == nil {
+		t.Error("checkReplicasSafe ignores failed changes, although those are sent again too")
 	}
 }

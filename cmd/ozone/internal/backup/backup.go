@@ -169,7 +169,7 @@ that you have removed the setting on purpose. It deletes nothing.
 				} else if err == nil {
 					err = store.Client.ForgetBackup(cmd.Context())
 				}
-				return s.Done(err, "The store does not expect a continuous backup any more.\n")
+				return s.PrintIfOK(err, "The store does not expect a continuous backup any more.\n")
 			})
 		},
 	}

@@ -53,7 +53,7 @@ The data are not encrypted again. If an attacker has had the old password, begin
 			if oldRemains {
 				fmt.Fprintln(s.Err, "Warning: the old password works too, until the locks of the old key files end.")
 			}
-			return s.Done(withCode(err), "The password is changed. Start the store with the new one.\n")
+			return s.PrintIfOK(withCode(err), "The password is changed. Start the store with the new one.\n")
 		},
 	}
 }

@@ -208,8 +208,8 @@ func (r *restoring) restore(ctx context.Context, repo *backend.Backend,
 			adminkey.FileName)
 	}
 	// Both the data folders and om's directory must be empty. A cluster has only the latter.
-	if r.Free, err = prepare(r.folders, ignored); err == nil {
-		_, err = prepare([]string{r.Dir}, ignored)
+	if r.Free, err = makeEmptyFolders(r.folders, ignored); err == nil {
+		_, err = makeEmptyFolders([]string{r.Dir}, ignored)
 	}
 	if err != nil {
 		return restore.Result{}, err
@@ -288,9 +288,9 @@ func (r *restoring) cleanUp(keys map[string][]byte) {
 	}
 }
 
-// prepare creates empty folders, and returns how many bytes each can take. Folders on the same file system share its
-// free space equally. A folder counts as empty if it has only the ignored names.
-func prepare(folders, ignored []string) (free []uint64, err error) {
+// makeEmptyFolders creates the folders, and fails if one already has anything but the ignored names. It returns how
+// many bytes each can take. Folders on the same file system share its free space equally.
+func makeEmptyFolders(folders, ignored []string) (free []uint64, err error) {
 	var devices []uint64
 	sharers := map[uint64]uint64{}
 	for _, dir := range folders {

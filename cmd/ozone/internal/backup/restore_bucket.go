@@ -75,7 +75,7 @@ func (r *restoring) restoreBucket(ctx context.Context, address string, repo *bac
 		fmt.Fprintf(r.Err, "Note: the bucket also had the following, which this command does not restore:\n  %s\n",
 			strings.Join(left, "\n  "))
 	}
-	return r.Done(err, "Bucket %s has all versions of %s again; %d were copied.\n",
+	return r.PrintIfOK(err, "Bucket %s has all versions of %s again; %d were copied.\n",
 		r.bucket, timeOf(point.Point), copied)
 }
 

@@ -161,8 +161,9 @@ func encryptionKeys(s *cli.Session, settings *conf.Config, om string) ([]byte, e
 	return keys, nil
 }
 
-// compareKeys fails unless the backup would get every key that a running gateway uses. If the keys are optional, the
-// backup may get none, and no gateway has to run. It sets the keyring of the store.
+// compareKeys checks that the backup will get every encryption key that a running gateway uses. On the way, it parses
+// store.EncryptionKeys into store.Keyring. optional is --without-keys: it accepts that no keys are known here, or
+// that no gateway runs.
 func compareKeys(ctx context.Context, store *backup.Store, optional bool) error {
 	if store.EncryptionKeys == nil && optional {
 		return nil
