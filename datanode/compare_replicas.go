@@ -26,12 +26,12 @@ type comparison struct {
 	s    *Server
 	wake chan struct{} // capacity 1
 
-	mu         sync.Mutex
-	due        bool          // all containers have to be compared
-	created    []store.LogID // these logs have to be compared
-	running    bool
-	leader     leadership
-	incomplete map[uint64]bool // containers
+	mu             sync.Mutex
+	mustCompareAll bool          // all containers have to be compared
+	created        []store.LogID // these logs have to be compared
+	running        bool
+	leader         leadership
+	incomplete     map[uint64]bool // containers
 }
 
 // leadership is one term of one om.
@@ -46,7 +46,7 @@ const comparisonRetry = time.Second
 var errIncomplete = errors.New("the replica lacks blocks that the metadata server lists")
 
 func newComparison(s *Server) *comparison {
-	return &comparison{s: s, wake: make(chan struct{}, 1), due: true, incomplete: map[uint64]bool{}}
+	return &comparison{s: s, wake: make(chan struct{}, 1), mustCompareAll: true, incomplete: map[uint64]bool{}}
 }
 
 // addCreated has a new log compared. om may list blocks of an earlier log, which was lost while the datanode was down.
@@ -61,7 +61,7 @@ func (c *comparison) noResponse() {
 	lostAllOMs := !c.s.connected() // they may come back with other metadata
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.due = c.due || lostAllOMs
+	c.mustCompareAll = c.mustCompareAll || lostAllOMs
 }
 
 // handleResponse starts the comparisons that are due when the leader answers a heartbeat. A leader that wants a full
@@ -72,7 +72,7 @@ func (c *comparison) handleResponse(l *link, response *dnpb.HeartbeatResponse) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.due = c.due || response.GetWantFullReport()
+	c.mustCompareAll = c.mustCompareAll || response.GetWantFullReport()
 	leader := leadership{om: l, term: response.GetTerm()}
 	if c.leader != leader { // a new leader does not know what the old one was told
 		c.leader = leader
@@ -80,7 +80,7 @@ func (c *comparison) handleResponse(l *link, response *dnpb.HeartbeatResponse) {
 			c.report(id)
 		}
 	}
-	if c.due || len(c.created) > 0 {
+	if c.mustCompareAll || len(c.created) > 0 {
 		signal(c.wake)
 	}
 }
@@ -116,7 +116,7 @@ func (c *comparison) rememberIncomplete(container uint64) {
 func (c *comparison) progress() (comparing bool, term uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.due || c.running, c.leader.term
+	return c.mustCompareAll || c.running, c.leader.term
 }
 
 // run compares the containers that are due, until ctx ends.
@@ -131,9 +131,9 @@ func (c *comparison) run(ctx context.Context) {
 			return
 		}
 		c.mu.Lock()
-		all := c.due
+		all := c.mustCompareAll
 		created := c.created
-		c.due = false
+		c.mustCompareAll = false
 		c.created = nil
 		c.running = all // heartbeats tell om only of a comparison of all containers
 		c.mu.Unlock()
@@ -142,7 +142,7 @@ func (c *comparison) run(ctx context.Context) {
 			continue
 		}
 		for _, log := range created {
-			c.container(ctx, log)
+			c.compareLog(ctx, log)
 		}
 	}
 }
@@ -152,7 +152,7 @@ func (c *comparison) allContainers(ctx context.Context) {
 	reports, _, _ := c.s.set.Reports(0)
 	start := time.Now()
 	for _, r := range reports {
-		c.container(ctx, store.LogID{Container: r.GetId(), Shard: dnpb.Shard(r.GetShard())})
+		c.compareLog(ctx, store.LogID{Container: r.GetId(), Shard: dnpb.Shard(r.GetShard())})
 	}
 	c.mu.Lock()
 	c.running = ctx.Err() != nil // an interrupted comparison must not be reported as finished
@@ -161,12 +161,12 @@ func (c *comparison) allContainers(ctx context.Context) {
 		Dur("took", time.Since(start)).Msg("containers compared with the metadata server's list")
 }
 
-// container compares one replica or shard with om's list of blocks, and records whether it is incomplete. It retries
+// compareLog compares one replica or shard with om's list of blocks, and records whether it is incomplete. It retries
 // while om is unavailable.
-func (c *comparison) container(ctx context.Context, log store.LogID) {
+func (c *comparison) compareLog(ctx context.Context, log store.LogID) {
 	id := log.Container
 	for ctx.Err() == nil {
-		lacks, err := c.lacks(ctx, log)
+		lacks, err := c.lacksBlocks(ctx, log)
 		switch {
 		case err == nil:
 			if lacks {
@@ -187,9 +187,9 @@ func (c *comparison) container(ctx context.Context, log store.LogID) {
 	}
 }
 
-// lacks reports whether a replica or shard lacks a block that om lists. om lists a block only after it
+// lacksBlocks reports whether a replica or shard lacks a block that om lists. om lists a block only after it
 // was durable here, so blocks that are being written do not count.
-func (c *comparison) lacks(ctx context.Context, log store.LogID) (bool, error) {
+func (c *comparison) lacksBlocks(ctx context.Context, log store.LogID) (bool, error) {
 	id := log.Container
 	for after := uint64(0); after < math.MaxUint64; {
 		start := time.Now()

@@ -82,9 +82,9 @@ const maxFails = 2 * maxOrders
 // maxLost is how many lost blocks one failure lists.
 const maxLost = 10_000
 
-// failed reports the failure of an order with the next heartbeat. For a repair it adds which blocks are lost, or that
-// all are readable.
-func (l *link) failed(order uint64, err error) {
+// reportFailure reports the failure of an order with the next heartbeat. For a repair it adds which blocks are lost, or
+// that all are readable.
+func (l *link) reportFailure(order uint64, err error) {
 	l.mu.Lock()
 	if len(l.failedOrders) < maxFails {
 		f := &dnpb.OrderFailure{Id: order, Code: string(ozerr.CodeOf(err)), Reason: oneLine(err.Error())}
@@ -134,15 +134,15 @@ func untilHeartbeat(interval time.Duration) time.Duration {
 	return interval - step + ticks.UntilNext(step)
 }
 
-// refused returns an error if om has other metadata than this datanode follows.
-func (l *link) refused() error {
+// foreignErr returns an error if om has other metadata than this datanode follows.
+func (l *link) foreignErr() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.foreign
 }
 
-// setRefused records why om is ignored, nil if it is not.
-func (l *link) setRefused(why error) {
+// setForeignErr records why om is ignored, nil if it is not.
+func (l *link) setForeignErr(why error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.foreign = why
@@ -157,9 +157,9 @@ func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	foreign := l.refused() != nil // this om had other metadata at its last response
-	probe := l.s.probes.latest()  // first, because the heartbeat covers only probes that began before it
-	hb, changesUpTo := l.newHeartbeat(node, foreign)
+	wasForeign := l.foreignErr() != nil // this om had other metadata at its last response
+	lastProbe := l.s.probes.latest()    // first, because the heartbeat covers only probes that began before it
+	hb, changesUpTo := l.newHeartbeat(node, wasForeign)
 	response, err := l.om.Heartbeat(ctx, hb)
 	if errors.Is(err, ozerr.DuplicateNode) { // another datanode has the same id, so this one stops
 		l.s.fail(err)
@@ -169,7 +169,7 @@ func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 	}
 	err = l.s.checkOM(ctx, l, response)
 	if errors.Is(err, errForeignOM) {
-		l.setRefused(err)
+		l.setForeignErr(err)
 		if l.s.cfg.Cluster == nil { // the only om is the one in this process
 			l.s.fail(err) // no other om can answer
 		}
@@ -179,8 +179,8 @@ func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 	}
 	// The datanode follows this om now, but did not when it built the heartbeat. So the om has not taken the reports,
 	// and gets a full report at once.
-	if foreign || hb.Recovery != l.s.latest.get().recovery {
-		l.setRefused(nil)
+	if wasForeign || hb.Recovery != l.s.latest.get().recovery {
+		l.setForeignErr(nil)
 		l.reportedUpTo = 0
 		return true, nil
 	}
@@ -189,12 +189,12 @@ func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 	reported := omState{recovery: response.GetRecovery(), acknowledged: response.GetAcknowledged()}
 	if response.GetLeader() && l.s.latest.acceptLeader(reported) {
 		l.s.rebuild.note(response)
-		l.s.bad.delivered(hb.BadBlocks, response.GetTerm())
+		l.s.bad.markDelivered(hb.BadBlocks, response.GetTerm())
 		l.s.set.KeepQuarantine(response.GetDeletionsStopped())
 		l.s.orders.add(response.GetOrders(), l)
 	}
 	l.s.compare.handleResponse(l, response)
-	l.s.probes.handleResponse(probe, hb, response)
+	l.s.probes.handleResponse(lastProbe, hb, response)
 	return response.GetWantFullReport(), nil
 }
 
@@ -227,7 +227,7 @@ func (l *link) newHeartbeat(node *commonpb.Node, foreign bool) (*dnpb.Heartbeat,
 	done := slices.Clone(l.doneOrders)
 	fails := slices.Clone(l.failedOrders)
 	l.mu.Unlock()
-	reports, now, full := l.s.set.Reports(since)
+	reports, changesUpTo, full := l.s.set.Reports(since)
 	var replicas, shards []*dnpb.ContainerReport
 	if foreign {
 		reports = nil // om ignores them
@@ -251,7 +251,7 @@ func (l *link) newHeartbeat(node *commonpb.Node, foreign bool) (*dnpb.Heartbeat,
 		Node: node, ClusterId: l.s.cluster(), Version: l.version,
 		FullReport: full, Containers: replicas, Disks: l.s.set.Disks(), Copying: l.s.orders.copying(),
 		Recovery: latest.recovery, Acknowledged: latest.acknowledged, LedNs: int64(l.s.latest.sinceLed()),
-		OldBackupNs: int64(l.s.backup.late()), Backup: l.s.describeBackup(),
+		OldBackupNs: int64(l.s.backup.ageIfOverdue()), Backup: l.s.describeBackup(),
 		TimeNs: time.Now().UnixNano(), BootId: l.s.bootID,
 		AwaitsRebuild: l.s.rebuild.pending() != nil, FeatureLevel: ompb.FeatureLevel,
 	}
@@ -259,7 +259,7 @@ func (l *link) newHeartbeat(node *commonpb.Node, foreign bool) (*dnpb.Heartbeat,
 	hb.ReportedTerm = term
 	hb.Capacity, hb.Used, hb.Remaining = l.s.space(hb.Disks)
 	hb.MetadataBytes = l.s.set.IndexBytes() + l.s.backupBytes.Load()
-	return hb, now
+	return hb, changesUpTo
 }
 
 // space returns the space of the disks that work.

@@ -62,11 +62,11 @@ type identity struct {
 	watches  []func()             // end the watches of the locks
 }
 
-// identify locks the directories, reads their files, and initializes new ones. It excludes
+// claimIdentity locks the directories, reads their files, and initializes new ones. It excludes
 // a directory that fails, does not respond within timeout, or is empty although it was in
 // use, unless no other one works. A directory of another datanode, or with invalid files,
 // is an error.
-func identify(fsys vfs.FS, dirs []string, timeout time.Duration, log zerolog.Logger) (*identity, error) {
+func claimIdentity(fsys vfs.FS, dirs []string, timeout time.Duration, log zerolog.Logger) (*identity, error) {
 	id := &identity{fs: fsys, log: log, excluded: map[string]error{}, locks: map[string]io.Closer{}}
 	if err := id.claimAll(dirs, timeout); err != nil {
 		return nil, errors.Join(err, id.release())
@@ -75,8 +75,8 @@ func identify(fsys vfs.FS, dirs []string, timeout time.Duration, log zerolog.Log
 	return id, nil
 }
 
-// recognise reads the files of directories that are read-only. It needs no lock, because nobody can change them.
-func recognise(fsys vfs.FS, dirs []string, log zerolog.Logger) (*identity, error) {
+// readIdentity reads the files of directories that are read-only. It needs no lock, because nobody can change them.
+func readIdentity(fsys vfs.FS, dirs []string, log zerolog.Logger) (*identity, error) {
 	id := &identity{fs: fsys, log: log, dirs: dirs}
 	for _, dir := range dirs {
 		if isNew, err := id.examine(dir); err != nil {
@@ -341,9 +341,9 @@ func (id *identity) writeDirs(known map[string]bool) error {
 	slices.Sort(all)
 	text := strings.Join(all, "\n")
 	for _, dir := range id.dirs {
-		if has, err := id.read(dir, dirsFile); err != nil {
+		if stored, err := id.read(dir, dirsFile); err != nil {
 			return err
-		} else if has == text {
+		} else if stored == text {
 			continue
 		}
 		if err := id.write(dir, dirsFile, text); err != nil {

@@ -41,30 +41,30 @@ func peek(dir, name string) (string, error) {
 	return id.read(dir, name)
 }
 
-// read returns the trimmed content of an id file, "" if neither it nor its copy exists. A file that
-// is missing, unreadable or differs from its copy is restored. An empty file without a copy is an
-// error: files are replaced atomically, so a crash cannot leave one. Only the list of
-// directories may be empty.
+// read returns the trimmed content of an id file. Such a file can have a copy with a checksum. If the file is missing,
+// unreadable or different, it is restored from that copy. If neither exists, the result is "".
+//
+// An empty file without a copy is an error, because no crash can leave one. Only the list of directories may be empty.
 func (id *identity) read(dir, name string) (string, error) {
 	b, err := vfs.ReadFile(id.fs, path.Join(dir, name), maxIDFile)
 	missing := isNotExist(err)
-	saved := id.readCopy(dir, name)
+	ofCopy := id.readCopy(dir, name)
 	mayBeEmpty := missing || name == dirsFile
 	if err != nil && !missing {
 		// A bad sector costs only this file. Any other error may be a failure of the disk.
-		replaceable := saved != "" || name == dirsFile // each start writes the list of directories anew
+		replaceable := ofCopy != "" || name == dirsFile // each start writes the list of directories anew
 		if !replaceable || !id.hasBadSector(dir, name) {
 			return "", err
 		}
 	}
 	text := strings.TrimSpace(strings.Trim(string(b), "\x00"))
 	switch {
-	case saved != "" && saved != text: // the copy wins, because only the copy has a checksum
-		err := id.put(dir, name, saved+"\n")
+	case ofCopy != "" && ofCopy != text: // the copy wins, because only the copy has a checksum
+		err := id.put(dir, name, ofCopy+"\n")
 		id.log.Error().AnErr("error", err).Str("dir", dir).Str("file", name).Str("had", fmt.Sprintf("%.60q", text)).
-			Str("has", saved).
+			Str("has", ofCopy).
 			Msg("restored a damaged file from its copy")
-		return saved, nil
+		return ofCopy, nil
 	case text == "" && !mayBeEmpty:
 		return "", refused(dir, "%s is empty; %s", name, remedy)
 	}

@@ -50,9 +50,9 @@ func (s *Server) checkOM(ctx context.Context, l *link, response *dnpb.HeartbeatR
 	return nil
 }
 
-// joinCluster returns the cluster of this datanode. A new datanode records the given one first, if most of the
-// configured oms belong to it.
-// Otherwise it records nothing, and returns the cluster of the majority.
+// joinCluster makes a new datanode join the given cluster, durably. It returns the cluster that the datanode should
+// follow. That can be another one: the datanode has joined a cluster before, or most of the configured oms belong to
+// another. Nothing is recorded then.
 func (s *Server) joinCluster(ctx context.Context, cluster string, recovery uint64) (string, error) {
 	if own := s.cluster(); own != "" {
 		return own, nil

@@ -105,10 +105,10 @@ func RecoveryOf(dir string) uint64 {
 // keepOMState writes the latest state to a file from time to time, and when ctx ends. written is the state that was
 // loaded at the start.
 func (s *Server) keepOMState(ctx context.Context, written omState) {
-	for more := true; more; {
-		more = ticks.Sleep(ctx, ticks.UntilNext(omStateInterval))
-		now := s.latest.get()
-		if now == written {
+	for isRunning := true; isRunning; {
+		isRunning = ticks.Sleep(ctx, ticks.UntilNext(omStateInterval))
+		current := s.latest.get()
+		if current == written {
 			continue
 		}
 		if err := s.saveOMState(); err != nil {
@@ -116,7 +116,7 @@ func (s *Server) keepOMState(ctx context.Context, written omState) {
 			s.set.NoteError(err) // has the disks checked after an I/O error
 			continue
 		}
-		written = now
+		written = current
 	}
 }
 

@@ -109,7 +109,7 @@ func (o *orders) execute(ctx context.Context, order *dnpb.Order, timeout time.Du
 		o.s.metrics.ordered(err)
 		o.s.log.Warn().Err(err).Uint64("order", order.GetId()).Msg("order failed")
 		for _, l := range o.s.links {
-			l.failed(order.GetId(), err)
+			l.reportFailure(order.GetId(), err)
 		}
 	default:
 		o.s.metrics.ordered(nil)

@@ -72,8 +72,9 @@ func (p *probes) pending(number, term uint64) <-chan struct{} {
 	return p.next
 }
 
-// handleResponse wakes the probes that wait for the leader's response to a heartbeat. hb was built after the probes up
-// to number had begun, so these are done if the leader now knows everything.
+// handleResponse wakes the waiting probes when the leader has answered the heartbeat hb. A probe waits until the
+// leader knows the current state of this datanode. Probes are numbered, and number is the last one that began before hb
+// was built. If hb has told the leader everything, the probes up to that number are done.
 func (p *probes) handleResponse(number uint64, hb *dnpb.Heartbeat, response *dnpb.HeartbeatResponse) {
 	if !response.GetLeader() {
 		return

@@ -172,7 +172,7 @@ func (r *reconcile) repairBlocks(ctx context.Context) error {
 // through om's whole list, page by page.
 func (r *reconcile) reconcileAll(ctx context.Context) error {
 	if locals := r.order.GetLocals(); len(locals) > 0 && !r.repair.WritesNewLog() {
-		return r.singleBlocks(ctx, slices.Sorted(slices.Values(locals)))
+		return r.reconcileNamedBlocks(ctx, slices.Sorted(slices.Values(locals)))
 	}
 	for after := uint64(0); after < math.MaxUint64; {
 		page, err := r.list(ctx, after, defaultPageSize)
@@ -188,9 +188,9 @@ func (r *reconcile) reconcileAll(ctx context.Context) error {
 	return nil
 }
 
-// singleBlocks reconciles the blocks of the order. They are always verified, because a
+// reconcileNamedBlocks reconciles the blocks of the order. They are always verified, because a
 // reader has reported them.
-func (r *reconcile) singleBlocks(ctx context.Context, locals []uint64) error {
+func (r *reconcile) reconcileNamedBlocks(ctx context.Context, locals []uint64) error {
 	for _, local := range locals {
 		page, err := r.listOne(ctx, local)
 		if err != nil {
@@ -221,8 +221,11 @@ func (r *reconcile) list(ctx context.Context, after uint64, limit uint32) (*ompb
 	return listBlocksAtOM(ctx, r.leader, r.order.GetContainer(), after, limit)
 }
 
-// reconcilePage reconciles the blocks with ids in (after, last], for which om's list is
-// page.
+// reconcilePage makes the log agree with one page of om's list of blocks. The page covers the ids in (after, last].
+// There are three kinds of blocks:
+//   - Used blocks are kept or fetched.
+//   - Freed blocks are still listed, but await their deletion. Only a conversion copies them.
+//   - Unlisted blocks are kept too. They go into quarantine once om has fenced the container.
 func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlocks, after, last uint64,
 	verify bool) error {
 	// The order is a conversion if this log has another scheme than the container, such as a shard made from replicas.
@@ -325,8 +328,8 @@ func (r *reconcile) useOwnCopy(ctx context.Context, local uint64, verify bool) e
 	return nil
 }
 
-// keepRemains records that a block cannot be fully repaired. If a new log is being written, the
-// remains of the block (its intact units) are copied from the old log if that has the block, or else from the sources.
+// keepRemains records a block as lost, and saves its intact units (its remains). A repair in place leaves them where
+// they are. A new log gets them from the old log, or else from the sources.
 //
 // Invariant: a unit of a listed block that could be read here before a repair can be read after it.
 func (r *reconcile) keepRemains(ctx context.Context, w wantedBlock, inOldLog bool) error {
@@ -337,8 +340,8 @@ func (r *reconcile) keepRemains(ctx context.Context, w wantedBlock, inOldLog boo
 			return err
 		}
 	}
-	kept := inOldLog && err == nil
-	newLogLacksRemains := !kept && r.repair.WritesNewLog()
+	keptOwnRemains := inOldLog && err == nil
+	newLogLacksRemains := !keptOwnRemains && r.repair.WritesNewLog()
 	if newLogLacksRemains && w.Length > format.Unit { // a lost block of one unit has no good unit left
 		const withOwnCopy = false
 		if err := r.fetch(ctx, w, withOwnCopy, r.putRemains); err != nil && !isLost(err) {
@@ -349,7 +352,7 @@ func (r *reconcile) keepRemains(ctx context.Context, w wantedBlock, inOldLog boo
 	defer r.mu.Unlock()
 	r.lost = append(r.lost, local)
 	// If the old log may still hide bytes of the block, checkOldLogMayGo will refuse to replace it.
-	r.suspicions[local] = r.suspicionAbout(kept, err)
+	r.suspicions[local] = r.suspicionAbout(keptOwnRemains, err)
 	return nil
 }
 
@@ -363,8 +366,9 @@ func isLost(err error) bool {
 	return errors.Is(err, ozerr.ChecksumMismatch) || errors.Is(err, ozerr.BlockNotFound)
 }
 
-// unlistedBlocks returns the blocks with ids in (after, last] that are to be copied although om's page does not list
-// them. stored are the unlisted blocks of the old log, which a new log takes over.
+// unlistedBlocks returns the blocks to copy in addition to om's page, with ids in (after, last]. There are two kinds.
+// A new log takes over the unlisted blocks of the old log (stored). And the sources may have blocks that a writer has
+// yet to commit at om.
 func (r *reconcile) unlistedBlocks(ctx context.Context, after, last uint64, page *ompb.ContainerBlocks,
 	stored map[uint64]store.Block) ([]wantedBlock, error) {
 	all := map[uint64]wantedBlock{}
@@ -414,7 +418,8 @@ func (r *reconcile) hasShards() bool {
 func isDatanode(source *commonpb.Node) bool { return source.GetId() != ompb.BackupNode }
 
 // listSources calls visit with the blocks of the sources with ids in (after, last]. A source is a datanode or the
-// backup, and only datanodes can be listed. With replicas, one answer is enough.
+// backup, and only datanodes can be listed. It returns an error if too few have answered. With replicas, one answer is
+// enough. With shards, all datanodes must answer, or a block could end up with too few pieces.
 func (r *reconcile) listSources(ctx context.Context, after, last uint64, visit func(store.Block, dnpb.Shard)) error {
 	var noAnswerErr, diskErr error
 	nobodyToAsk := !slices.ContainsFunc(r.order.GetSources(), isDatanode)
@@ -446,8 +451,8 @@ func (r *reconcile) listSources(ctx context.Context, after, last uint64, visit f
 	case !answered && !hasBackup:
 		return cmp.Or(noAnswerErr, diskErr)
 	case !answered || r.hasShards():
-		// With shards every datanode must answer, or a block could end up with too few pieces. A failed disk is
-		// excused, here and if the backup can stand in, because this order may be the one that replaces that source.
+		// The backup or the other shards can stand in for a failed disk. So diskErr is ignored: this order may be the
+		// one that replaces that source.
 		return noAnswerErr
 	}
 	return nil
@@ -486,10 +491,10 @@ func listBlocks(ctx context.Context, src lister, req *dnpb.ListBlocksRequest) (*
 	return src.ListBlocks(ctx, req)
 }
 
-// copyUnlisted copies a block that no object uses, if there are good bytes of it
-// anywhere.
-// It tries the old log, whose blocks are in stored, and then the sources. A block that cannot be read is skipped,
-// unless a later attempt may succeed and the block may yet be needed.
+// copyUnlisted tries to copy a block that no object uses now. It reads the old log first, and then the sources. stored
+// are the blocks of the old log.
+//
+// An unreadable block is normally skipped. It is an error only if a later attempt may still save the block.
 func (r *reconcile) copyUnlisted(ctx context.Context, w wantedBlock, stored map[uint64]store.Block) error {
 	_, inOldLog := stored[w.Local]
 	var oldLogErr error

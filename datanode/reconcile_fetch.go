@@ -137,12 +137,12 @@ func (r *reconcile) put(ctx context.Context, src blockSource, b *store.Block) er
 	// chunks is then read once without being stored, so that futile attempts do not grow the log.
 	repairsDamage := len(r.order.GetLocals()) > 0 || r.verifiesInPlace()
 	if repairsDamage && b.Length > fetchStep {
-		if err := r.rehearse(ctx, src, b.Length, sums); err != nil {
+		if err := r.dryRun(ctx, src, b.Length, sums); err != nil {
 			return err
 		}
 	}
 	var sourceFailed atomic.Bool
-	length, next := r.content(ctx, b.Length, sums, func(dst []byte, off uint64) error {
+	length, next := r.bytesToStore(ctx, b.Length, sums, func(dst []byte, off uint64) error {
 		err := src.ReadAt(ctx, dst, off)
 		sourceFailed.Store(err != nil)
 		return err
@@ -165,10 +165,10 @@ func (r *reconcile) put(ctx context.Context, src blockSource, b *store.Block) er
 
 func (r *reconcile) verifiesInPlace() bool { return r.order.GetVerify() && !r.repair.WritesNewLog() }
 
-// rehearse reads all that put needs, and stores nothing. A block that is beyond repair is reported again and again, and
+// dryRun reads all that put needs, and stores nothing. A block that is beyond repair is reported again and again, and
 // each attempt would otherwise append its beginning to the log.
-func (r *reconcile) rehearse(ctx context.Context, src blockSource, blockLength uint64, sums []uint32) error {
-	length, next := r.content(ctx, blockLength, sums, func(dst []byte, off uint64) error {
+func (r *reconcile) dryRun(ctx context.Context, src blockSource, blockLength uint64, sums []uint32) error {
+	length, next := r.bytesToStore(ctx, blockLength, sums, func(dst []byte, off uint64) error {
 		return src.ReadAt(ctx, dst, off)
 	})
 	for off := uint64(0); off < length; off += fetchStep {
@@ -179,9 +179,10 @@ func (r *reconcile) rehearse(ctx context.Context, src blockSource, blockLength u
 	return nil
 }
 
-// content returns the length of what this log stores of a block, and a function that returns the next n bytes of it.
-// A replica (shard 0) stores the block as read gives it. A shard stores its piece, which is computed from the block.
-func (r *reconcile) content(ctx context.Context, length uint64, sums []uint32,
+// bytesToStore prepares the bytes that this log must store for a block. A replica (shard 0) stores the block itself.
+// A shard stores a piece that is computed from the block. read supplies the block. The results are the number of bytes
+// to store, and a function that returns the next n of them.
+func (r *reconcile) bytesToStore(ctx context.Context, length uint64, sums []uint32,
 	read func(dst []byte, off uint64) error) (uint64, func(n int) ([]byte, error)) {
 	if r.shard == 0 {
 		buf := make([]byte, min(fetchStep, length))
@@ -236,7 +237,7 @@ func (s *sourceReader) Sums(ctx context.Context) ([]uint32, error) {
 	return s.sums, nil
 }
 
-// ReadAt implements blockSource.
+// ReadAt fills dst with the block's bytes from off on, and verifies each unit. Sums must have been called before.
 func (s *sourceReader) ReadAt(ctx context.Context, dst []byte, off uint64) (err error) {
 	for part := range slices.Chunk(dst, fetchStep) {
 		data := s.first // came with the checksums, and saves a call for the beginning of the block

@@ -26,8 +26,9 @@ type readableError struct{ error }
 
 func (e *readableError) Unwrap() error { return e.error }
 
-// repairAndHeal runs repairLog, which replaces a damaged log with a new one. In the two cases in which the damaged log
-// may have to stay, it also repairs the blocks inside that log (healInPlace).
+// repairAndHeal repairs a log. Normally repairLog is enough, which replaces a damaged log with a new one. But the
+// damaged log may have to stay: if no other datanode has the container, or if the disk is full. In these two cases,
+// healInPlace also repairs the blocks inside the damaged log.
 func (o *orders) repairAndHeal(ctx context.Context, what *dnpb.ReconcileContainer) error {
 	isOnlyLog := !slices.ContainsFunc(what.GetSources(), isDatanode)
 	// No other datanode has the container. The repair in place comes first, and shows whether the log may be given up.
@@ -36,7 +37,7 @@ func (o *orders) repairAndHeal(ctx context.Context, what *dnpb.ReconcileContaine
 		if err != nil {
 			return err
 		}
-		return healed.addTo(o.repairLog(ctx, what))
+		return healed.attachTo(o.repairLog(ctx, what))
 	}
 	err := o.repairLog(ctx, what)
 	if !errors.Is(err, ozerr.DiskFull) {
@@ -44,11 +45,12 @@ func (o *orders) repairAndHeal(ctx context.Context, what *dnpb.ReconcileContaine
 	}
 	// There is no space for a new log, but there may be enough for the bad blocks.
 	healed, healErr := o.healInPlace(ctx, what)
-	return cmp.Or(healErr, healed.addTo(err))
+	return cmp.Or(healErr, healed.attachTo(err))
 }
 
-// healInPlace verifies and repairs the blocks of a damaged log, and leaves other logs alone. It returns an error if no
-// new log should be built.
+// healInPlace verifies and repairs the blocks inside a damaged log, and returns what it has found. It does nothing for
+// other logs. An error tells the caller not to replace the log. So most failures of the repair are not returned: a new
+// log is the remedy for them.
 func (o *orders) healInPlace(ctx context.Context, what *dnpb.ReconcileContainer) (healing, error) {
 	repair, err := o.s.set.RepairDamagedInPlace(ctx, logOf(what), o.throttle)
 	if repair == nil { // there is no damaged log here, or err says why its repair cannot begin
@@ -64,13 +66,12 @@ func (o *orders) healInPlace(ctx context.Context, what *dnpb.ReconcileContainer)
 	if _, lacks := errors.AsType[*lostError](err); lacks {
 		return healing{lost: r.lost}, r.checkOldLogMayGo()
 	}
-	// A new log is the remedy for other failures, such as an unwritable log.
 	return healing{readable: err == nil}, ctx.Err()
 }
 
-// addTo attaches what the repair in place has found to err, the failure to build a new log, so that om learns it: which
-// blocks are lost, or that all are readable. nil stays nil, and so does an error that names lost blocks itself.
-func (h healing) addTo(err error) error {
+// attachTo attaches what the repair in place has found to err, the failure to build a new log, so that om learns it:
+// which blocks are lost, or that all are readable. nil stays nil, and so does an error that names lost blocks itself.
+func (h healing) attachTo(err error) error {
 	_, namesLostBlocks := errors.AsType[*lostError](err)
 	switch {
 	case err == nil || namesLostBlocks:

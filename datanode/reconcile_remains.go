@@ -24,7 +24,7 @@ func (r *reconcile) putRemains(ctx context.Context, src blockSource, b *store.Bl
 		return err
 	}
 	remains := remainsReader{src: src}
-	length, next := r.content(ctx, b.Length, sums, func(dst []byte, off uint64) error {
+	length, next := r.bytesToStore(ctx, b.Length, sums, func(dst []byte, off uint64) error {
 		return remains.readAt(ctx, dst, off)
 	})
 	return r.repair.PutRemains(ctx, b.Local, length, func(off uint64, n int) ([]byte, []uint32, error) {

@@ -84,7 +84,7 @@ func (a *replicasReader) ReadAt(ctx context.Context, dst []byte, off uint64) err
 
 // readFromOne fills dst from the first replica that can do so. If all replicas fail, it returns a
 // transient error in preference to a permanent one.
-func (a *replicasReader) readFromOne(ctx context.Context, dst []byte, off uint64) (best error) {
+func (a *replicasReader) readFromOne(ctx context.Context, dst []byte, off uint64) (failure error) {
 	for i, s := range a.replicas {
 		var err error
 		if s.sums == nil { // the first use of this replica: its checksums must agree with the wanted block
@@ -105,9 +105,9 @@ func (a *replicasReader) readFromOne(ctx context.Context, dst []byte, off uint64
 		// A replica that has failed for another reason than bad or missing bytes is asked last for later blocks.
 		a.r.setSlow(s.node.GetId(), !isLost(err))
 		a.damaged = a.damaged || isUnreadable(err) // makes ReadAt try again unit by unit
-		if best == nil || isLost(best) {
-			best = ozerr.Wrap(ozerr.Unavailable, err, "from datanode %s", s.node.GetId())
+		if failure == nil || isLost(failure) {
+			failure = ozerr.Wrap(ozerr.Unavailable, err, "from datanode %s", s.node.GetId())
 		}
 	}
-	return best
+	return failure
 }

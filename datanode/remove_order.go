@@ -11,12 +11,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// remove carries out a DeleteContainer order, unless the replica or shard is still needed. The order may
-// come from a deposed leader or may have waited for a long time, so remove first asks om whether the
-// replica has joined the replica set since. It also refuses if a later order repairs the replica, which may then
-// be about to join that set. Order ids keep increasing across leaders.
+// remove carries out a DeleteContainer order, unless the order is out of date. It may come from a deposed leader, or
+// may have waited for a long time. So the log stays in two cases:
+//   - om says that this datanode is in the container's replica set.
+//   - A later order repairs the log, which may then join that set. Later orders have higher ids, even across leaders.
 func (o *orders) remove(ctx context.Context, orderID uint64, id store.LogID) error {
-	c, err := o.beforeRemoval(ctx, id.Container)
+	c, err := o.containerAtOM(ctx, id.Container)
 	if err != nil {
 		return err
 	}
@@ -41,9 +41,9 @@ func (o *orders) remove(ctx context.Context, orderID uint64, id store.LogID) err
 	return err
 }
 
-// beforeRemoval asks om for the current description of a container, with its replica set. The result is nil if om has
+// containerAtOM asks om for the current description of a container, with its replica set. The result is nil if om has
 // retired the container on purpose. A container that om merely does not know is an error, so its log stays.
-func (o *orders) beforeRemoval(ctx context.Context, container uint64) (*ompb.ContainerInfo, error) {
+func (o *orders) containerAtOM(ctx context.Context, container uint64) (*ompb.ContainerInfo, error) {
 	if o.s.cfg.Leader == nil {
 		return nil, ozerr.New(ozerr.NotSupported,
 			"removing container %d needs a connection to the metadata server", container)

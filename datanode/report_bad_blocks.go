@@ -62,8 +62,8 @@ func (b *badBlocks) next() (out []*dnpb.BadBlock) {
 	return out
 }
 
-// delivered notes that the leader of a term has received a heartbeat with these blocks.
-func (b *badBlocks) delivered(list []*dnpb.BadBlock, term uint64) {
+// markDelivered notes that the leader of a term has received a heartbeat with these blocks.
+func (b *badBlocks) markDelivered(list []*dnpb.BadBlock, term uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if term != b.term || b.reported == nil {

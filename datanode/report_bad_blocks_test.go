@@ -27,12 +27,12 @@ func TestEachLeaderHearsOfBadBlocks(t *testing.T) {
 	var bad badBlocks
 	bad.add(&commonpb.BlockID{Container: 1, Local: 1}, errors.New("wrong checksum"))
 	bad.add(&commonpb.BlockID{Container: 1, Local: 2}, errors.New("wrong checksum"))
-	bad.delivered(bad.next(), 7)
+	bad.markDelivered(bad.next(), 7)
 	if len(bad.next()) != 0 {
 		t.Errorf("the same leader gets %v again", bad.next())
 	}
 	bad.repaired(1, []uint64{1})
-	bad.delivered(nil, 8)
+	bad.markDelivered(nil, 8)
 	if len(bad.next()) != 1 || bad.next()[0].Block.Local != 2 {
 		t.Errorf("the next leader gets %v", bad.next())
 	}

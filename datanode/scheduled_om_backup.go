@@ -51,8 +51,8 @@ func (a *backupAge) set(current time.Time, every time.Duration) {
 	a.every = every
 }
 
-// late returns the age of the backup if it should have been renewed long ago, else 0.
-func (a *backupAge) late() time.Duration {
+// ageIfOverdue returns the age of the backup if it should have been renewed long ago, else 0.
+func (a *backupAge) ageIfOverdue() time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if age := time.Since(a.current); a.every > 0 && age > lateBackup*a.every {
@@ -205,8 +205,9 @@ func (s *Server) noteBackup(ctx context.Context, pause time.Duration, err error)
 	}
 }
 
-// copyChanges adds to the newest base (a full export) all changes that om had acknowledged before the call, one file at
-// a time, and reports whether a new base is due. It does nothing if no disk has space for backups.
+// copyChanges brings the backup of om's metadata up to date. A backup is a chain: a base (a full export), followed by
+// files of changes. copyChanges adds such files until the chain has all that om had acknowledged before the call. It
+// reports whether a new base is due. It does nothing if no disk has space for backups.
 func (s *Server) copyChanges(ctx context.Context) (isBaseDue bool, err error) {
 	dir := s.backupsDir()
 	if dir == "" {

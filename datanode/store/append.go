@@ -140,9 +140,9 @@ func (c *container) logEnd() int64 {
 func (c *container) appendMark() error {
 	c.mu.RLock()
 	// A mark is due if everything is synced, and records have been added since the last mark.
-	due := c.durable == c.end && c.marked < c.durable
+	needsMark := c.durable == c.end && c.marked < c.durable
 	c.mu.RUnlock()
-	if !due {
+	if !needsMark {
 		return nil
 	}
 	_, end, err := c.append(record{Record: format.Record{Type: format.Mark}})

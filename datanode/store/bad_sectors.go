@@ -22,8 +22,9 @@ func (f zeroingFile) FoundBadSector() bool { return f.reader.FoundBadSector() }
 // WithZerosForBadSectors returns a file that is read as a Set reads its files.
 func WithZerosForBadSectors(f vfs.File) vfs.File { return zeroingFile{f, sectors.NewReader(f)} }
 
-// renewLastSector makes a log appendable whose end lies in a bad sector, and reports whether that has worked. A damaged
-// log may have to stay, and must then still record deletions. A disk replaces a bad sector that is written as a whole.
+// renewLastSector makes appends possible again when the log ends in a bad sector, and reports whether that has worked.
+// It rewrites the whole sector, which makes the disk replace it. Appends matter because even a damaged log must record
+// deletions.
 //
 // Invariant: every byte of the log reads the same before and after. The caller holds appendLock.
 func (c *container) renewLastSector(end int64, cause error) bool {

@@ -51,10 +51,9 @@ func (d *disk) yieldToClients(ctx context.Context) error {
 	return ozerr.Ended(ctx, "waiting for client requests to finish")
 }
 
-// prefetchRun brings a whole run (runBytes of a block) into the page cache when a background read asks for the
-// beginning of the run, and the disk has clients. Otherwise the clients would move the disk's head away after each
-// chunk, and the background work would spend its time on seeks. Errors are ignored, because the read itself reports
-// them.
+// prefetchRun saves a background read seeks on a disk with clients, who would move the disk's head away after each
+// chunk. When the read reaches the beginning of a run (runBytes of a block), the whole run is loaded into the page
+// cache. Errors are ignored, because the read itself reports them.
 func (c *container) prefetchRun(ctx context.Context, req *dnpb.ReadRequest) {
 	from := req.GetOffset()
 	beginsRun := from%runBytes == 0 && req.GetLength() > 0

@@ -131,10 +131,10 @@ func (c *container) stop(ctx context.Context) error {
 	var err error
 	c.mu.RLock()
 	state := c.state
-	dirty := c.checkpointed < c.end
+	needsCheckpoint := c.checkpointed < c.end
 	c.mu.RUnlock()
 	if state.isClosing() {
-		dirty = true // the state is stored in the checkpoint only
+		needsCheckpoint = true // the state is stored in the checkpoint only
 	}
 	mayCheckpoint := state.isWritable() && !state.isUnhealthy()
 	// A file that was deleted while it was open is lost for good when it is closed, so the stop reports an error.
@@ -144,7 +144,7 @@ func (c *container) stop(ctx context.Context) error {
 		err = ozerr.New(ozerr.DiskFailed,
 			"blocks of %v may be lost: the disk was unmounted, or another program has deleted or replaced %s",
 			c.name, fileName(c.disk, c.name, ".log"))
-	} else if dirty && mayCheckpoint {
+	} else if needsCheckpoint && mayCheckpoint {
 		err = c.checkpoint(ctx, state.reported())
 		if isFull(err) { // the next start reads the log instead, as after a crash
 			err = nil

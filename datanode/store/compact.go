@@ -50,9 +50,9 @@ func isBackfillFull(capacity, remaining uint64) bool {
 	return diskspace.Datanode{Capacity: capacity, Used: capacity, Remaining: remaining}.Available(diskspace.Repair) < 0
 }
 
-// worthCompacting reports whether the container is closed and healthy, and a compaction would free enough dead bytes,
-// shorten a file that is mostly holes, or drop many rows of deleted blocks. ratio is the fraction of the log that is
-// dead.
+// worthCompacting reports whether a container should be compacted. It must be closed and healthy. And the compaction
+// must gain one of three things: free space, a much shorter file, or a much smaller index. ratio is the fraction of the
+// log that is dead.
 func (c *container) worthCompacting(rule Compaction) (ratio float64, worth bool) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -88,9 +88,9 @@ func (c *container) hasManyDeletedRows(rule Compaction) bool {
 	return float64(bytes) >= rule.Ratio*float64(c.liveSize())
 }
 
-// noteFences asks om which containers of a disk are fenced, which means that no object can claim a further block in
-// them. Only their compaction may drop the rows of deleted blocks. It asks about containers that are due for a
-// compaction, and about those that a fence would make due.
+// noteFences asks om which containers of a disk are fenced. In a fenced container, no object can claim a further block.
+// So its compaction may drop the rows of deleted blocks. om is asked only where the answer matters: a compaction is due
+// anyway, or there are many such rows.
 func (s *Set) noteFences(ctx context.Context, dir string, rule Compaction) {
 	ctx, cancel := context.WithTimeout(ctx, fenceTimeout)
 	defer cancel()
@@ -180,10 +180,10 @@ func (s *Set) dueForCompaction(dir string, rule Compaction, onlyIfShort bool) (d
 }
 
 // compactAll compacts the containers one at a time, and goes on after a failure. The end of ctx is no error.
-func (s *Set) compactAll(ctx context.Context, due []*container,
+func (s *Set) compactAll(ctx context.Context, containers []*container,
 	throttle func(context.Context, int) error) (freed int64, err error) {
 	var errs []error
-	for _, c := range due {
+	for _, c := range containers {
 		if current, _ := s.findOrBuilding(c.name); current != c || c.disk.isolationErr() != nil {
 			continue // it was removed or replaced during the compaction of the others
 		}
@@ -215,7 +215,7 @@ func (s *Set) compact(ctx context.Context, c *container,
 		return 0, nil // it is being repaired
 	}
 	defer c.unlockRebuild()
-	if err := c.verifyObstacle(ctx); err != nil {
+	if err := c.recheckBadBlock(ctx); err != nil {
 		return 0, err
 	}
 	if err := c.checkSpaceForRewrite(); err != nil {
@@ -259,19 +259,19 @@ func (c *container) checkSpaceForRewrite() error {
 	if err != nil && !errors.Is(err, errOldUsage) {
 		return err
 	}
-	if u.Free < c.disk.keptFrom(diskspace.Compaction, u)+need {
+	if u.Free < c.disk.reserveFor(diskspace.Compaction, u)+need {
 		return ozerr.New(ozerr.DiskFull, "no space to rewrite the %d bytes of container %d", need, c.id)
 	}
 	return nil
 }
 
-// verifyObstacle returns an error if the last compaction has failed at a bad block (c.obstacle), and that block is
+// recheckBadBlock returns an error if the last compaction has failed at a bad block (c.lastBadBlock), and that block is
 // still bad. Without this check, each further attempt would copy all earlier blocks in vain.
-func (c *container) verifyObstacle(ctx context.Context) error {
-	if c.obstacle == nil {
+func (c *container) recheckBadBlock(ctx context.Context) error {
+	if c.lastBadBlock == nil {
 		return nil
 	}
-	r, err := c.lookup(c.obstacle.local, fromDisk)
+	r, err := c.lookup(c.lastBadBlock.local, fromDisk)
 	if errors.Is(err, ozerr.BlockNotFound) {
 		return nil
 	} else if err != nil {
@@ -297,7 +297,7 @@ func (s *Set) copyLive(ctx context.Context, to, c *container, throttle func(cont
 			continue // deleted in the meantime
 		}
 		if errors.Is(err, ozerr.ChecksumMismatch) {
-			c.obstacle = new(r) // the next compaction verifies this block before it copies anything
+			c.lastBadBlock = new(r) // the next compaction verifies this block before it copies anything
 			c.opt.reportBadBlock(c.id, r.local, err)
 		}
 		return err

@@ -47,7 +47,7 @@ type container struct {
 	fenced           atomic.Bool // see Options.IsFenced
 	checkpointFailed time.Time   // see saveChangedRows; guarded by appendLock
 	compactionFailed atomic.Bool // a compaction of this log has failed
-	obstacle         *row        // the bad block at which a compaction has ended; guarded by rebuildLock
+	lastBadBlock     *row        // the bad block at which a compaction has ended; guarded by rebuildLock
 
 	clock   *atomic.Uint64 // of the set
 	changed atomic.Uint64  // the clock at the last change to report

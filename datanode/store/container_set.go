@@ -156,7 +156,7 @@ func Open(disks []Disk, opt Options) (*Set, error) {
 		return nil, errors.Join(ozerr.Wrap(ozerr.DiskFailed, lastErr, "no usable disk"), s.Close(context.Background()))
 	}
 	s.restoreSpares()
-	s.closeReturned()
+	s.closeReappeared()
 	return s, nil
 }
 

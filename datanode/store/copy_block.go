@@ -42,13 +42,13 @@ const (
 	crcUnknown = false
 )
 
-// importBlock stores a block from another log or datanode, in place of the current one. With hasCRC, it
-// verifies its checksums against b. It returns before the block is durable and visible. A block
-// that is deleted here stays deleted, which is not an error.
+// importBlock copies a block into this log, chunk by chunk, from another log or datanode. The copy replaces any block
+// with the same id, but only after the next sync. With hasCRC, the bytes must match b.CRC. A block that is deleted here
+// stays deleted, which is not an error.
 func (c *container) importBlock(ctx context.Context, b Block, hasCRC bool, read reader) error {
 	p := &pending{local: b.Local}
-	var last bool // the last chunk has been read
-	var gone bool // the block is deleted here, so the copy ends without an error
+	var isLastChunk bool // the last chunk has been read
+	var isDeleted bool   // the block is deleted here, so the copy ends without an error
 	copyNextChunk := func() error {
 		n := int(min(copyStep, b.Length-p.length))
 		data, sums, err := read(p.length, n)
@@ -58,27 +58,27 @@ func (c *container) importBlock(ctx context.Context, b Block, hasCRC bool, read 
 		if len(data) != n {
 			return ozerr.New(ozerr.ChecksumMismatch, "block %d: got %d bytes, want %d", b.Local, len(data), n)
 		}
-		last = p.length+uint64(n) == b.Length
-		in := importedChunk(b, p.length, data, sums, last)
+		isLastChunk = p.length+uint64(n) == b.Length
+		in := importedChunk(b, p.length, data, sums, isLastChunk)
 		if !hasCRC { // the commit then expects the checksum of the bytes that were read
 			b.CRC = crc32c.Combine(b.CRC, in.crc, int64(n))
 			in.blockCRC = b.CRC
 		}
 		if err = c.disk.yieldToClients(ctx); err == nil {
-			gone, err = c.importChunk(ctx, &p, in)
+			isDeleted, err = c.importChunk(ctx, &p, in)
 		}
 		return err
 	}
 	endTurn := func() {}
 	defer func() { endTurn() }()
-	for !last {
+	for !isLastChunk {
 		// Large blocks take turns at the disk, one run at a time, so that their chunks are not interleaved.
 		if p.length%runBytes == 0 && b.Length > copyStep {
 			endTurn()
 			endTurn = c.disk.takeTurn(ctx)
 		}
 		// importStep limits how many chunks are copied to this disk at a time.
-		if err := c.disk.importStep(ctx, copyNextChunk); err != nil || gone {
+		if err := c.disk.importStep(ctx, copyNextChunk); err != nil || isDeleted {
 			c.discardPending(p)
 			return err
 		}
@@ -185,14 +185,12 @@ func (c *container) readVerified(m format.Manifest, off uint64, data []byte) err
 	return nil
 }
 
-// readRemains reads whole units of a damaged block without checking them. Zeros stand for bytes that the file has
-// lost, unless the file has lost the whole block.
+// readRemains reads whole units of a damaged block without checking them. If the file ends too early, the missing bytes
+// read as zeros. But if even the first unit is cut short, the block counts as lost, and that is an error.
 func (c *container) readRemains(m format.Manifest, off uint64, data []byte) error {
 	clear(data)
 	for unit := range slices.Chunk(data, format.Unit) {
 		err := readPieces(c.file, m.Pieces, off, unit)
-		// A truncated file is tolerated from the second unit on. Without its first unit, the whole block counts as
-		// lost.
 		lacksOnlyEnd := off > 0 && errors.Is(err, io.ErrUnexpectedEOF)
 		if err != nil && !lacksOnlyEnd {
 			return c.readError(err)

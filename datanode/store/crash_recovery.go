@@ -172,7 +172,7 @@ func (c *container) load(has foundFiles) error {
 	if hasLostRecords && checkpointErr != nil {
 		return c.leaveUnread(checkpointErr)
 	}
-	return c.continueAfter(res, from, headerRecovered, has)
+	return c.finishLoad(res, from, headerRecovered, has)
 }
 
 // restoreFromCheckpoint takes the index and the state from the checkpoint at a start. A damaged checkpoint is skipped,
@@ -195,9 +195,9 @@ func (c *container) restoreFromCheckpoint() error {
 	return nil
 }
 
-// continueAfter prepares a log for use after its replay from an offset. A log with damage becomes unhealthy, and keeps
-// all its bytes. Any other log loses its torn tail.
-func (c *container) continueAfter(res format.Result, from int64, headerLost bool, has foundFiles) error {
+// finishLoad prepares a log for use at a start. res is the result of its replay, which began at the offset from.
+// A damaged log becomes unhealthy, and keeps all its bytes. From any other log, an interrupted write is cut off.
+func (c *container) finishLoad(res format.Result, from int64, headerLost bool, has foundFiles) error {
 	res = c.withOtherDamage(res, headerLost)
 	if has.quar { // there is a file with blocks in quarantine
 		if err := c.loadQuarantine(); err != nil {
@@ -211,11 +211,10 @@ func (c *container) continueAfter(res format.Result, from int64, headerLost bool
 	if len(res.Corrupt) > 0 {
 		c.durable = res.End
 		c.markDamaged(fmt.Errorf("%w: damage at %v of %d bytes", format.ErrInvalid, res.Corrupt, res.Size))
-		// The file is shorter than its checkpoint says. An append would hide that from the next start, unless
-		// markDamaged has managed to write the .bad file. loadReason reads that file back, and forbids all writes if it
-		// cannot.
+		// If the file is shorter than its checkpoint says, an append would hide that from the next start. So appends
+		// are safe only if markDamaged has written the .bad file. Without that file, applyBadFile forbids them.
 		if res.Size < from {
-			c.loadReason()
+			c.applyBadFile()
 		}
 		return nil
 	}
@@ -223,7 +222,7 @@ func (c *container) continueAfter(res format.Result, from int64, headerLost bool
 		return err
 	}
 	if has.bad { // an earlier run has found the log unhealthy
-		c.loadReason()
+		c.applyBadFile()
 	}
 	return nil
 }
@@ -231,7 +230,7 @@ func (c *container) continueAfter(res format.Result, from int64, headerLost bool
 // withOtherDamage adds to the result of a scan the damage that the scan cannot see: a lost header, and a bad sector in
 // the checkpoint. A damaged log is never truncated, so its end moves behind all its bytes (UncutEnd).
 func (c *container) withOtherDamage(res format.Result, headerLost bool) format.Result {
-	if headerLost { // like any damaged log, this one is never truncated
+	if headerLost {
 		res.Corrupt = append(res.Corrupt, format.Gap{End: format.FileHeaderSize})
 		res.End = res.UncutEnd
 	}

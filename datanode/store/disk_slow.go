@@ -10,11 +10,10 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/diskprogress"
 )
 
-// attempt runs call, which uses the disk of a container, and ends it after limit
-// milliseconds; 0 means no limit. If the disk has completed operations in that time, the
-// error is ozerr.InProgress: the disk is slow or busy, and the caller should repeat the
-// call. A disk that hangs completes none, so the caller gets a timeout.
-func (s *Set) attempt(ctx context.Context, id LogID, limit uint32, call func(context.Context) error) error {
+// callWithLimit runs call with a time limit, so that a client can tell a slow disk from one that hangs. limit is in
+// milliseconds, and 0 means none. At the limit, the error is ozerr.InProgress if the log's disk has completed any
+// operation meanwhile. The client then repeats its request. Otherwise the error is the timeout.
+func (s *Set) callWithLimit(ctx context.Context, id LogID, limit uint32, call func(context.Context) error) error {
 	if limit == 0 {
 		return call(ctx)
 	}

@@ -48,11 +48,11 @@ func (d *disk) space(fresh bool) (u vfs.Usage, free uint64, err error) {
 	return u, u.Free - min(u.Free, d.reserveOf(u)), err
 }
 
-// keptFrom returns how many bytes of the disk some work must leave free.
+// reserveFor returns how many bytes of the disk some work must leave free.
 //
 // The new log of a running compaction lies in the reserve, as far as om can spare that. Otherwise each compaction on a
 // nearly full disk would take the space of writers.
-func (d *disk) keptFrom(work diskspace.Work, u vfs.Usage) uint64 {
+func (d *disk) reserveFor(work diskspace.Work, u vfs.Usage) uint64 {
 	levels := diskspace.Disk{Settings: d.reserves, Capacity: u.Capacity}
 	kept := levels.KeptFrom(work)
 	lendable := kept - levels.KeptFrom(diskspace.Compaction)
@@ -60,7 +60,7 @@ func (d *disk) keptFrom(work diskspace.Work, u vfs.Usage) uint64 {
 }
 
 // reserveOf returns how many bytes of the disk do not count as free.
-func (d *disk) reserveOf(u vfs.Usage) uint64 { return d.keptFrom(diskspace.BegunUpload, u) }
+func (d *disk) reserveOf(u vfs.Usage) uint64 { return d.reserveFor(diskspace.BegunUpload, u) }
 
 // lastSpace returns the size of the disk and its space above the reserve, without asking the disk.
 func (d *disk) lastSpace() (capacity, free uint64) {
@@ -160,14 +160,14 @@ func (d *disk) checkSpaceFor(n uint64, work diskspace.Work) error {
 	}
 	// Twice the reserve, because other datanodes on this file system may have written since. Together they could
 	// otherwise take the space that om needs.
-	if remembered.Free >= 2*d.keptFrom(work, remembered)+n {
+	if remembered.Free >= 2*d.reserveFor(work, remembered)+n {
 		return nil
 	}
 	current, _, err := d.space(askDisk)
 	if err != nil && err != errOldUsage {
 		return ozerr.Wrap(ozerr.DiskFailed, err, "free space of %s", d.Dir)
 	}
-	reserve := d.keptFrom(work, current)
+	reserve := d.reserveFor(work, current)
 	if current.Free >= reserve+n {
 		return nil
 	}

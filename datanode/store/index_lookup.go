@@ -29,7 +29,7 @@ func (c *container) rowOf(local uint64, from source) (r row, known bool, err err
 			return rows[i], true, nil
 		}
 		if err != errSuperseded {
-			return row{}, false, err
+			return row{}, false, err // nil if the page simply lacks the block
 		}
 	}
 }
@@ -90,7 +90,7 @@ func (c *container) isGone(local uint64) bool {
 // read the disk. The caller holds appendLock.
 func (c *container) pinRows(locals ...uint64) error {
 	var rows []row
-	for _, local := range c.unpinned(locals) {
+	for _, local := range c.notInMemory(locals) {
 		r, known, err := c.rowOf(local, fromDisk)
 		if err != nil {
 			return err
@@ -106,8 +106,9 @@ func (c *container) pinRows(locals ...uint64) error {
 	return nil
 }
 
-// unpinned returns the sorted ids that may have a row which is not in memory.
-func (c *container) unpinned(locals []uint64) (rest []uint64) {
+// notInMemory returns those of the ids that must be looked up in the checkpoint, sorted and without duplicates.
+// Without a checkpoint there are none, because all rows are in memory.
+func (c *container) notInMemory(locals []uint64) (rest []uint64) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	if c.index.stored == nil {

@@ -42,11 +42,11 @@ func (r *rebuilds) keep(x *storedIndex, rows []row) {
 func (c *container) rebuildIndex(x *storedIndex, cause error) (rows []row, err error) {
 	x.fileMu.Lock()
 	defer x.fileMu.Unlock()
-	switch kept := x.rebuilt.Load(); {
+	switch rebuilt := x.rebuilt.Load(); {
 	case x.superseded:
 		return nil, errSuperseded
-	case kept != nil: // another lookup has rebuilt the rows already
-		return *kept, nil
+	case rebuilt != nil: // another lookup has rebuilt the rows already
+		return *rebuilt, nil
 	case c.isStopped(): // the file may be that of a new log by now
 		return nil, c.closedError()
 	case lacksDescriptors(cause): // too many open files, so the checkpoint may be intact
@@ -102,9 +102,12 @@ func (c *container) loggedRows(end int64) ([]row, error) {
 	return b.build().rows, err
 }
 
-// bestRows returns the rows of page n of the checkpoint x. logged are the rows that a scan of the log has found for
-// that page, and are used if they match its checksum. Otherwise the log is damaged, and the page itself is used, from
-// the cache or the file. If that is damaged too, the container becomes unhealthy, and logged is the best that is left.
+// bestRows returns the rows of page n of the checkpoint x, from the first intact source:
+//  1. logged, the rows that a scan of the log has found for this page
+//  2. the cached page
+//  3. the page in the checkpoint file
+//
+// If none is intact, it makes the container unhealthy, and returns logged all the same.
 func (c *container) bestRows(x *storedIndex, n int, logged []row) ([]row, error) {
 	if crc32c.Sum(appendRows(nil, logged...)) == x.pages[n].crc {
 		return logged, nil

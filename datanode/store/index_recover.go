@@ -29,7 +29,7 @@ func (c *container) recoverRows(ctx context.Context) error {
 	})
 }
 
-// rereadRows returns the rows that the durable part of the log and the checkpoint have now.
+// rereadRows reads the durable part of the log and the checkpoint again, and returns their merged rows.
 func (c *container) rereadRows() ([]row, error) {
 	c.mu.RLock()
 	durable := c.durable
@@ -38,18 +38,18 @@ func (c *container) rereadRows() ([]row, error) {
 	if err != nil {
 		return nil, err
 	}
-	var saved []row
-	cp, err := c.readCheckpoint(func(page []byte) { saved = parseRows(saved, page) })
+	var checkpointed []row
+	cp, err := c.readCheckpoint(func(page []byte) { checkpointed = parseRows(checkpointed, page) })
 	if err != nil || cp.Salt != c.salt { // the checkpoint is unreadable, or belongs to an earlier log
 		return logged, nil
 	}
-	// The first argument of merge wins. So the log overrides the older checkpoint, except for the deletions in the
-	// checkpoint, whose records the log may have lost.
-	deleted := slices.DeleteFunc(slices.Clone(saved), row.exists)
-	return merge(deleted, merge(logged, saved)), nil
+	// The first argument of merge wins. The log is newer, so it overrides the checkpoint. But the checkpoint's
+	// deletions override both, because the log may have lost their records.
+	deleted := slices.DeleteFunc(slices.Clone(checkpointed), row.exists)
+	return merge(deleted, merge(logged, checkpointed)), nil
 }
 
-// addUnknownRows adds those of the rows about whose blocks the index knows nothing, so a deleted block stays deleted.
+// addUnknownRows adds rows to the index. It skips ids that the index knows already, so a deleted block stays deleted.
 func (c *container) addUnknownRows(ctx context.Context, rows []row) error {
 	if err := c.lockAppend(ctx); err != nil {
 		return err

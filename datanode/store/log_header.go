@@ -17,8 +17,9 @@ func (c *container) readHeader() (format.FileHeader, error) {
 	return h, err
 }
 
-// loadHeader reads the header at a start. lost without an error means that the first sector is damaged, and the header
-// was recovered from the first record or the checkpoint. The caller must then treat the log as damaged.
+// loadHeader reads the log's header at a start. If the header is lost, it is recovered from the first record or the
+// checkpoint. lost is true then, and the caller must treat the log as damaged. The error is ErrHeaderLost if the header
+// is beyond recovery.
 func (c *container) loadHeader() (lost bool, err error) {
 	h, err := c.readHeader()
 	lost = errors.Is(err, format.ErrHeaderLost)
@@ -61,7 +62,8 @@ func (c *container) recoverSalt() (uint64, error) {
 	return salt, logErr
 }
 
-// saltOfCheckpoint returns the checkpoint's salt, if a record to which the checkpoint points is valid with that salt.
+// saltOfCheckpoint recovers the salt of a log whose header is lost. The checkpoint has a copy of the salt, but may
+// belong to an earlier log. So the salt counts only if it fits the checksum of a record in this log.
 func (c *container) saltOfCheckpoint() (uint64, error) {
 	var rows []row
 	cp, err := c.readCheckpoint(func(page []byte) { rows = parseRows(rows, page) })

@@ -24,7 +24,7 @@ func (s *Set) pickDisk() (*disk, error) {
 	// A disk needs a quarter of the free space of the emptiest one, but ampleSpace (a whole container) is always
 	// enough. The minimum of one byte rules out full disks.
 	enough := max(min(slices.Max(freeOf)/4, ampleSpace), 1)
-	activeLogs := s.writing()
+	activeLogs := s.countActiveLogs()
 	fewestLogs := math.MaxInt
 	var leastBusy []int // indexes of the disks with fewestLogs
 	for i, d := range s.disks {
@@ -83,9 +83,9 @@ func (s *Set) freeSpaces() ([]uint64, error) {
 	return freeOf, nil
 }
 
-// writing counts for each disk the logs that are open or being built. A disk that was just picked counts as having
-// one, because its log may not exist yet. s.picking is held.
-func (s *Set) writing() map[*disk]int {
+// countActiveLogs counts for each disk the logs that are open or being built. A disk that was just picked counts as
+// having one, because its log may not exist yet. s.picking is held.
+func (s *Set) countActiveLogs() map[*disk]int {
 	counts := map[*disk]int{}
 	for _, c := range s.containers() {
 		if c.report().State == dnpb.ContainerState_OPEN {

@@ -57,16 +57,16 @@ func (c *container) dropPending(p *pending) {
 // the log behind the checkpoint, and would take a hole there for an interrupted write.
 func (c *container) punchDead() {
 	c.mu.Lock()
-	var due []deadRange
+	var covered []deadRange
 	c.dead = slices.DeleteFunc(c.dead, func(d deadRange) bool {
 		if d.until > c.checkpointed {
 			return false
 		}
-		due = append(due, d)
+		covered = append(covered, d)
 		return true
 	})
 	c.mu.Unlock()
-	for _, d := range due {
+	for _, d := range covered {
 		if d.pieces != nil { // bytes that were never committed, and so have no row
 			c.punchPieces(d.pieces)
 		} else {
@@ -84,9 +84,9 @@ func (c *container) punchReplaced(ctx context.Context) error {
 	defer c.unlockAppend()
 	c.mu.RLock()
 	mayPunch := c.state.isClosed() && c.state.isWritable()
-	due := mayPunch && len(c.dead) > 0
+	hasWork := mayPunch && len(c.dead) > 0
 	c.mu.RUnlock()
-	if !due {
+	if !hasWork {
 		return nil
 	}
 	// Holes are allowed only in what a checkpoint covers. The next start would take any other for an interrupted write.

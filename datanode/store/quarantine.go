@@ -122,21 +122,21 @@ func (s *Set) KeepQuarantine(keep bool) { s.keepQuarantine.Store(keep) }
 // (state.TestAFencedContainerTakesNoNewBlocks).
 func (s *Set) expireQuarantine(ctx context.Context, c *container, now time.Time) error {
 	c.mu.RLock()
-	var due []uint64
+	var expired []uint64
 	isWritable := c.state.isWritable()
 	for local, since := range c.index.quarantined {
 		if now.Sub(time.Unix(since, 0)) >= s.opt.Quarantine {
-			due = append(due, local)
+			expired = append(expired, local)
 		}
 	}
 	c.mu.RUnlock()
 	mayDelete := isWritable && !s.keepQuarantine.Load() // set while om has stopped all deletions
-	if len(due) == 0 || !mayDelete {
+	if len(expired) == 0 || !mayDelete {
 		return nil
 	}
-	slices.Sort(due)
-	s.opt.Log.Info().Uint64("container", c.id).Int("blocks", len(due)).
+	slices.Sort(expired)
+	s.opt.Log.Info().Uint64("container", c.id).Int("blocks", len(expired)).
 		Msg("removing blocks whose quarantine has expired")
 	// The .quar file is not rewritten, because a start ignores the deleted blocks in it.
-	return s.deleteIn(ctx, c.name, due)
+	return s.deleteIn(ctx, c.name, expired)
 }

@@ -33,7 +33,7 @@ func (s *Set) Read(ctx context.Context, req *dnpb.ReadRequest, mem []byte) (r Re
 	if r, err = s.read(ctx, req, mem, withoutWaiting); err != errMustWait {
 		return r, err
 	}
-	err = s.attempt(ctx, logFor(req), req.GetProgressMs(), func(ctx context.Context) (err error) {
+	err = s.callWithLimit(ctx, logFor(req), req.GetProgressMs(), func(ctx context.Context) (err error) {
 		r, err = s.read(ctx, req, mem, withWaiting)
 		return err
 	})
@@ -183,8 +183,8 @@ func (c *container) readBlock(file io.ReaderAt, r row, from uint64, buf []byte) 
 	}
 	// The block may have been deleted and erased during the read, so it is looked up again before the result is judged.
 	// A deletion removes the row before the bytes, so a row that is still there rules that out.
-	if _, err := c.lookup(r.local, sourceOf(file)); err != nil {
-		return m, err
+	if _, lookupErr := c.lookup(r.local, sourceOf(file)); lookupErr != nil {
+		return m, lookupErr
 	}
 	if err != nil {
 		return m, c.reportBad(r.local, err)

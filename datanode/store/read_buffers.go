@@ -71,8 +71,8 @@ func (b *buffers) orMemory(ctx context.Context, mem []byte, n int) (*buffer, err
 	return b.get(ctx, n)
 }
 
-// fill returns a buffer of pool with n bytes that read has got from the disk. read may still be running after an
-// error, so the buffer is not free before it has returned.
+// fill takes a buffer from pool, lets read fill its first n bytes, and returns it. After a timeout, read may still be
+// running. So the buffer returns to the pool only when read has ended.
 func (d *disk) fill(ctx context.Context, pool *buffers, n int, read func(data []byte) error) (*buffer, error) {
 	buf, err := pool.get(ctx, n)
 	if err != nil {

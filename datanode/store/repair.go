@@ -35,8 +35,7 @@ func (s *Set) Repair(ctx context.Context, id LogID, throttle func(context.Contex
 		// If the log was not found, it is created. Any other error is passed on.
 		return s.repairMissing(ctx, id, err, throttle)
 	}
-	// This only locks the old log and prepares r. Nothing is written yet, so r.to can still change.
-	r, err := s.repairInPlace(ctx, old, throttle)
+	r, err := s.beginRepair(ctx, old, throttle)
 	if err != nil || old.healthy() {
 		return r, err
 	}
@@ -55,13 +54,14 @@ func (s *Set) RepairDamagedInPlace(ctx context.Context, id LogID,
 	old, err := s.find(id)
 	isDamaged := err == nil && !old.healthy()
 	if isDamaged && old.disk.isolationErr() == nil {
-		return s.repairInPlace(ctx, old, throttle)
+		return s.beginRepair(ctx, old, throttle)
 	}
 	return nil, nil
 }
 
-// repairInPlace locks old against other repairs and compactions, and returns a Repair that appends to old itself.
-func (s *Set) repairInPlace(ctx context.Context, old *container,
+// beginRepair locks old against other repairs and compactions. The returned Repair appends to old itself, unless the
+// caller gives it a new log.
+func (s *Set) beginRepair(ctx context.Context, old *container,
 	throttle func(context.Context, int) error) (*Repair, error) {
 	if err := old.tryLockRebuild(); err != nil {
 		return nil, err
@@ -316,26 +316,26 @@ func (r *Repair) Finish(ctx context.Context) error {
 }
 
 // finish makes the repair durable. Then a new log takes the place of the old one, or a log that was repaired in place
-// frees the bytes of its replaced blocks. r.fail aborts the repair.
+// frees the bytes of its replaced blocks.
 func (r *Repair) finish(ctx context.Context) error {
 	if err := r.to.syncTo(ctx, r.to.logEnd()); err != nil {
-		return r.fail(err)
+		return r.abortWith(err)
 	}
 	if err := r.to.setQuarantine(ctx, r.quarantine); err != nil {
-		return r.fail(err)
+		return r.abortWith(err)
 	}
 	if r.WritesNewLog() {
 		if err := r.s.install(ctx, r.to, r.old); err != nil {
-			return r.fail(err)
+			return r.abortWith(err)
 		}
 	} else if err := r.to.punchReplaced(ctx); err != nil {
-		return r.fail(err)
+		return r.abortWith(err)
 	}
 	r.release()
 	return r.s.removeIfEmpty(ctx, r.to)
 }
 
-func (r *Repair) fail(err error) error {
+func (r *Repair) abortWith(err error) error {
 	r.Abort()
 	return err
 }

@@ -159,20 +159,20 @@ func (s *Set) finishLog(ctx context.Context, c, old *container) error {
 //
 // Invariant: a compaction forgets a deleted block only if nothing can store the block again.
 func (c *container) copyDeletions(ctx context.Context, old *container) error {
-	gone, err := old.deletedRows(ctx, c.disk)
+	deletions, err := old.deletedRows(ctx, c.disk)
 	if err != nil {
 		return err
 	}
 	// Once om has fenced the container, nothing can store a deleted block again: the new log is closed to writes, and
 	// repairs copy only what om lists. So only blocks that were copied to c before their deletion need a record.
 	if c.fenced.Load() {
-		gone = slices.DeleteFunc(gone, func(r row) bool { return c.isGone(r.local) })
+		deletions = slices.DeleteFunc(deletions, func(r row) bool { return c.isGone(r.local) })
 	}
-	rows, err := c.deleteLocked(localsOf(gone))
+	copiedInVain, err := c.deleteLocked(localsOf(deletions))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	// The bytes of the blocks that were copied in vain are punched later.
-	for _, r := range rows {
+	for _, r := range copiedInVain {
 		c.dead = append(c.dead, deadRange{row: r, until: c.end})
 	}
 	return err
@@ -192,9 +192,8 @@ func (c *container) deletedRows(ctx context.Context, target *disk) ([]row, error
 	return slices.DeleteFunc(slices.Clone(c.index.rows), row.exists), nil
 }
 
-// removeReplaced removes the files that would mislead the next start: why the old log was
-// unhealthy, that the container was removed, and the old log itself if it is on another
-// disk.
+// removeReplaced cleans up after c has replaced old, which may be nil. It removes the files that would mislead the next
+// start: the mark of an unhealthy log (.bad), a tombstone (.gone), and the old log if that is on another disk.
 func (s *Set) removeReplaced(c, old *container) error {
 	// The rename of the new log must be durable before anything is removed.
 	if err := c.disk.FS.SyncDir(c.disk.containersDir()); err != nil {

@@ -19,17 +19,17 @@ const runBytes = 8 << 20
 // Invariant: pending.run follows pending.pieces, and is empty before a commit or a truncation is looked at. Its bytes
 // count as used space of the disk, so that they find space. Only the holder of appendLock uses it.
 
-// joinsRun reports whether the chunk of a request should wait in memory, to be appended together with the next chunks
-// of its block p. Such a run keeps concurrent blocks from being finely interleaved, which would cost their readers
-// seeks.
+// joinsRun reports whether a chunk of the block p should wait in memory. The waiting chunks of a block (its run) are
+// later appended together. Otherwise concurrent blocks would alternate in the log, and their readers would have to
+// seek.
 func (c *container) joinsRun(p *pending, in *incoming) bool {
-	n := len(in.data)
+	runLength := len(in.data)
 	// A commit must reach the disk now, and the memory for the runs of a disk is limited.
-	if in.commit || c.disk.inRuns.Load()+int64(n) > c.disk.runMemory {
+	if in.commit || c.disk.inRuns.Load()+int64(runLength) > c.disk.runMemory {
 		return false
 	}
 	for _, r := range p.run {
-		n += len(r.payload)
+		runLength += len(r.payload)
 	}
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -37,14 +37,14 @@ func (c *container) joinsRun(p *pending, in *incoming) bool {
 	for _, other := range c.pending {
 		if other != p && other.commit == nil {
 			// The window is what the disk syncs in about a second. A longer run would block a slow disk.
-			return int64(n) < min(runBytes, c.disk.window.Load())
+			return int64(runLength) < min(runBytes, c.disk.window.Load())
 		}
 	}
 	return false
 }
 
-// hold returns a copy of r for a run.
-func (d *disk) hold(r record) *record {
+// copyForRun returns a copy of r for a run.
+func (d *disk) copyForRun(r record) *record {
 	held, ok := d.spareRecords.Get().(*record)
 	if !ok || cap(held.payload) >= 2*len(r.payload) { // the whole capacity counts as used
 		held = new(record)

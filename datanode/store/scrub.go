@@ -172,7 +172,7 @@ func (x *Scrubber) pass(ctx context.Context) error {
 			return err
 		}
 		// The open file would read well even if another program had deleted it.
-		if err := x.verifyName(ctx, c); err != nil {
+		if err := x.verifyFileExists(ctx, c); err != nil {
 			return err
 		}
 		after := int64(0)
@@ -186,8 +186,8 @@ func (x *Scrubber) pass(ctx context.Context) error {
 	return nil
 }
 
-// verifyName checks that the open log, which the scrubber reads, is still the file on the disk.
-func (x *Scrubber) verifyName(ctx context.Context, c *container) error {
+// verifyFileExists checks that the open log, which the scrubber reads, is still the file on the disk.
+func (x *Scrubber) verifyFileExists(ctx context.Context, c *container) error {
 	if c.checkFileExists() != nil {
 		return x.s.markLostLogs(ctx, x.disk)
 	}
@@ -229,16 +229,16 @@ func (x *Scrubber) verifyContainer(ctx context.Context, c *container, after int6
 	durable := c.durable
 	c.mu.RUnlock()
 	_ = c.file.DropCache(0, durable) // verify what is on the disk, not in memory; a hint
-	// The walk reads all records in order, and only raises suspicions. After w.through, w.last should be the record
-	// that has committed r. If anything is amiss, verifyBlock reads the block again through the index, and decides.
+	// The walk reads all records in order, and stops at the one that has committed r. It only raises suspicions.
+	// verifyBlock then reads the block again through the index, and decides.
 	w := &walk{x: x, c: c, after: after, off: format.FileHeaderSize, suspect: map[uint64]bool{}}
 	for _, r := range rows {
 		failpoint.Hit("dn/scrub-mid")
-		if err := w.through(ctx, r.off()); err != nil {
+		if err := w.advanceThrough(ctx, r.off()); err != nil {
 			return err
 		}
 		isSuspect := w.broken || w.suspect[r.local]
-		recordMatchesRow := w.last.Local == r.local && w.last.BlockCRC == r.crc
+		recordMatchesRow := w.record.Local == r.local && w.record.BlockCRC == r.crc
 		if isSuspect || !recordMatchesRow {
 			if gone, err := x.verifyBlock(ctx, c, r); err != nil || gone {
 				return err
@@ -249,7 +249,7 @@ func (x *Scrubber) verifyContainer(ctx context.Context, c *container, after int6
 		}
 	}
 	// The records behind the last block, such as deletions, must be readable too.
-	if err := w.through(ctx, durable-1); err != nil {
+	if err := w.advanceThrough(ctx, durable-1); err != nil {
 		return err
 	}
 	_ = c.file.DropCache(0, durable) // no client needs these pages; a hint
@@ -305,8 +305,8 @@ func (x *Scrubber) verifyBlock(ctx context.Context, c *container, r row) (gone b
 	}
 }
 
-// verifyFiles checks the files of a closed container that a start would read: the log's header, its records if
-// one of them seemed broken, and the checkpoint, which is written again if it is damaged.
+// verifyFiles checks that the next start could read a closed container. It reads the log's header, and repairs a
+// damaged checkpoint. broken says that the scrub has met an unreadable record. Then all records are checked too.
 func (x *Scrubber) verifyFiles(ctx context.Context, c *container, broken bool) error {
 	if r := c.report(); r.State != dnpb.ContainerState_CLOSED {
 		return nil

@@ -16,25 +16,26 @@ type walk struct {
 	after int64 // blocks that were committed up to this offset are verified already
 
 	off     int64           // of the next record
-	last    format.Record   // the one before it
+	record  format.Record   // the one that was read last
 	suspect map[uint64]bool // blocks with a payload that is unreadable or fails its checksum
 	broken  bool            // the record at off is unreadable, so the walk has ended
 }
 
-// through advances the walk over the records that begin up to the offset end, and checks the payloads of live blocks.
-// Damage is no error: an unreadable record ends the walk with w.broken, and a bad payload puts its block in w.suspect.
-func (w *walk) through(ctx context.Context, end int64) (err error) {
-	for ; !w.broken && w.off <= end; w.off = w.last.End(w.off) {
+// advanceThrough advances the walk over the records that begin up to the offset end, and checks the payloads of live
+// blocks. Damage is no error: an unreadable record ends the walk with w.broken, and a bad payload puts its block in
+// w.suspect.
+func (w *walk) advanceThrough(ctx context.Context, end int64) (err error) {
+	for ; !w.broken && w.off <= end; w.off = w.record.End(w.off) {
 		if err := cmp.Or(ctx.Err(), w.c.disk.yieldToClients(ctx)); err != nil {
 			return err
 		}
-		if w.last, err = format.ReadRecord(w.c.file, w.c.salt, w.off); err != nil {
+		if w.record, err = format.ReadRecord(w.c.file, w.c.salt, w.off); err != nil {
 			w.broken = true
 			break
 		}
-		r, known, err := w.c.rowOf(w.last.Local, fromDisk)
+		r, known, err := w.c.rowOf(w.record.Local, fromDisk)
 		if err != nil {
-			w.suspect[w.last.Local] = true
+			w.suspect[w.record.Local] = true
 		} else if known && r.off() > w.after { // neither deleted (offset 0), nor verified earlier in this pass
 			if err := w.checkPayload(ctx); err != nil {
 				return err
@@ -48,20 +49,20 @@ func (w *walk) through(ctx context.Context, end int64) (err error) {
 // If they differ, or the read fails, the block becomes a suspect. The only error is that of the throttle.
 func (w *walk) checkPayload(ctx context.Context) error {
 	sum := uint32(0)
-	at := w.last.PayloadAt(w.off)
-	for end := at + int64(w.last.PayloadLen); at < end; at += copyStep {
+	at := w.record.PayloadAt(w.off)
+	for end := at + int64(w.record.PayloadLen); at < end; at += copyStep {
 		p := w.x.buf[:min(copyStep, end-at)]
 		if err := w.x.throttle(ctx, len(p)); err != nil {
 			return err
 		}
 		if format.ReadFull(w.c.file, p, at) != nil {
-			w.suspect[w.last.Local] = true
+			w.suspect[w.record.Local] = true
 			return nil
 		}
 		sum = crc32c.Combine(sum, crc32c.Sum(p), int64(len(p)))
 	}
-	if sum != w.last.PayloadCRC {
-		w.suspect[w.last.Local] = true
+	if sum != w.record.PayloadCRC {
+		w.suspect[w.record.Local] = true
 	}
 	return nil
 }

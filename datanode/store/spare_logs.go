@@ -14,7 +14,7 @@ import (
 func (s *Set) addOpened(c *container) {
 	s.mu.Lock()
 	other := s.byID[c.name]
-	isBest := other == nil || preferred(c, other)
+	isBest := other == nil || isBetterLog(c, other)
 	if isBest {
 		s.byID[c.name] = c
 	}
@@ -36,9 +36,9 @@ func (s *Set) demoteToSpare(worse, used *container) {
 		Str("spare", worse.disk.Dir).Msg("a container is on two disks, keeping one log as a spare")
 }
 
-// preferred reports whether a is the better log: the healthy one, else an unread one, else the later one, else
+// isBetterLog reports whether a is the better log: the healthy one, else an unread one, else the later one, else
 // the one with more blocks.
-func preferred(a, b *container) bool {
+func isBetterLog(a, b *container) bool {
 	if aIsHealthy := a.healthy(); aIsHealthy != b.healthy() {
 		return aIsHealthy
 	}
@@ -113,8 +113,8 @@ func (s *Set) RemoveSpares(id LogID) error {
 	return errors.Join(errs...)
 }
 
-// closeReturned closes containers that were removed on one disk and came back with another.
-func (s *Set) closeReturned() {
+// closeReappeared closes containers that were removed on one disk and came back with another.
+func (s *Set) closeReappeared() {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for id := range s.gone {

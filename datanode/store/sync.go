@@ -32,8 +32,8 @@ const (
 // that becomes slow.
 func syncStep(window int64) int64 { return min(max(window/4, 4<<20), 8<<20) }
 
-// adapt returns the new window after a sync of n bytes that took this long.
-func adapt(window, n int64, took time.Duration) int64 {
+// nextWindow returns the new window after a sync of n bytes that took this long.
+func nextWindow(window, n int64, took time.Duration) int64 {
 	switch {
 	case took > longSync: // aim at half of longSync: after a sync of 2 s, the window shrinks to a quarter
 		return max(window/int64(2*took/longSync), minWindow)
@@ -122,7 +122,7 @@ func (c *container) syncLoop() {
 		if err == nil {
 			c.durable = target
 			// The window, which limits the unsynced bytes, shrinks after a slow sync and grows after a quick one.
-			c.disk.window.Store(adapt(c.disk.window.Load(), target-from, took))
+			c.disk.window.Store(nextWindow(c.disk.window.Load(), target-from, took))
 			commits := c.publish()
 			c.opt.OnSync(took, commits)
 		}
@@ -202,8 +202,8 @@ func (c *container) startWriteback(ctx context.Context) {
 	c.mu.Lock()
 	from := c.writebackEnd
 	end := c.end
-	due := end-from >= writebackStep
-	if due {
+	hasEnoughBytes := end-from >= writebackStep
+	if hasEnoughBytes {
 		c.writebackEnd = end
 	}
 	// A writeback only reaches the disk's cache. So a background sync starts too, well before the unsynced bytes reach
@@ -212,7 +212,7 @@ func (c *container) startWriteback(ctx context.Context) {
 		c.requestSync(end)
 	}
 	c.mu.Unlock()
-	if due {
+	if hasEnoughBytes {
 		// A hint, whose errors the sync reports. It can block if the disk hangs.
 		_ = c.disk.do(ctx, func() error { return c.file.Writeback(from, end-from) })
 	}

@@ -55,8 +55,8 @@ func (c *container) writeReason(kind string, err error) {
 	c.reportSoon()
 }
 
-// loadReason makes the container unhealthy again for the reason in its .bad file.
-func (c *container) loadReason() {
+// applyBadFile makes the container unhealthy again for the reason in its .bad file.
+func (c *container) applyBadFile() {
 	why, err := vfs.ReadFile(c.disk.FS, fileName(c.disk, c.name, ".bad"), 64<<10)
 	// An unreadable file is treated like the worse of the two reasons, a failed write.
 	if err != nil {

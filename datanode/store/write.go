@@ -26,7 +26,7 @@ func (s *Set) Write(ctx context.Context, req *dnpb.WriteRequest, data []byte) er
 	if err != nil {
 		return err
 	}
-	return s.attempt(ctx, logFor(req), req.GetProgressMs(), func(ctx context.Context) error {
+	return s.callWithLimit(ctx, logFor(req), req.GetProgressMs(), func(ctx context.Context) error {
 		return s.write(ctx, req, in)
 	})
 }
@@ -192,28 +192,28 @@ func (c *container) appendBlock(ctx context.Context, p *pending, in *incoming) (
 	}
 	// A truncation may bring new bytes for the end of the block. p then goes back to where these begin.
 	p, replaced := p.rewound(in)
-	repeat, err := p.checkNext(in) // repeat: the request brings no new bytes
+	addsNoBytes, err := p.checkNext(in)
 	if err != nil {
 		return nil, false, err
 	}
-	next := p.withChunk(in, repeat)
-	var m format.Manifest
+	next := p.withChunk(in, addsNoBytes)
+	var manifest format.Manifest
 	if in.commit {
-		if m, err = c.checkCommit(next, in); err != nil {
+		if manifest, err = c.checkCommit(next, in); err != nil {
 			return nil, false, err
 		}
 	}
-	isFirstChunk := p.length == 0 && !repeat
+	isFirstChunk := p.length == 0 && !addsNoBytes
 	commitsOwnBytes := in.commit && in.length == uint64(len(in.data))
 	whole := isFirstChunk && commitsOwnBytes // one record then holds the bytes and the commit
 	var recs []record
 	switch {
 	case whole:
 		recs = append(recs, record{format.NewWhole(in.local, len(in.data), in.crc, in.sums), in.data})
-	case !repeat:
+	case !addsNoBytes:
 		r := record{format.NewData(in.local, in.offset, len(in.data), in.crc, in.sums), in.data}
 		if in.waitsInRun {
-			next.run = append(next.run, c.disk.hold(r))
+			next.run = append(next.run, c.disk.copyForRun(r))
 			return next, true, nil
 		}
 		recs = append(recs, r)
@@ -221,9 +221,9 @@ func (c *container) appendBlock(ctx context.Context, p *pending, in *incoming) (
 	}
 	if in.commit && !whole {
 		// The commit record lists the block's ranges in the log. What a truncation has cut off is punched later.
-		m.Pieces, next.excess = splitPieces(next.pieces, in.length)
+		manifest.Pieces, next.excess = splitPieces(next.pieces, in.length)
 		next.excess = append(next.excess, replaced...)
-		recs = append(recs, record{Record: format.NewCommit(in.local, m)})
+		recs = append(recs, record{Record: format.NewCommit(in.local, manifest)})
 	}
 	if len(recs) == 0 {
 		return p, false, nil
@@ -284,9 +284,9 @@ func (p *pending) rewound(in *incoming) (*pending, []format.Piece) {
 	return &pending{local: p.local, length: in.offset, sums: sums, pieces: kept}, replaced
 }
 
-// checkNext returns an error unless the request continues the block. repeat reports that
-// its bytes are the last chunk again, or that it has none.
-func (p *pending) checkNext(in *incoming) (repeat bool, err error) {
+// checkNext returns an error unless the request continues the unfinished block p. addsNoBytes is true for a commit
+// without a payload, and for a repetition of the last chunk.
+func (p *pending) checkNext(in *incoming) (addsNoBytes bool, err error) {
 	mayEndBlock := in.truncate || in.offset == p.length
 	isAtLastChunk := p.length > 0 && in.offset == p.lastOff
 	equalsLastChunk := uint32(len(in.data)) == p.lastLen && in.crc == p.lastCRC
@@ -315,9 +315,9 @@ func (p *pending) checkNext(in *incoming) (repeat bool, err error) {
 
 // withChunk returns a copy of p whose length and checksums include the request's chunk, unless that is a repeat. The
 // caller adds the chunk's location in the log. p itself must not change, because the append may fail.
-func (p *pending) withChunk(in *incoming, repeat bool) *pending {
+func (p *pending) withChunk(in *incoming, addsNoBytes bool) *pending {
 	next := *p
-	if !repeat {
+	if !addsNoBytes {
 		// p and the copy can share memory: p never reads beyond its own length.
 		next.sums = append(next.sums, in.sums...)
 		next.length += uint64(len(in.data))

@@ -108,9 +108,9 @@ func (m *meter) answersLate(other *meter) bool {
 	return inFlight < TestBytes && m.waited*other.calls > slowFactor*other.waited*m.calls
 }
 
-// typical returns the meter of another node with the median time per call, among those that have recently answered
-// calls of the same kind as m. It returns nil if there is none. A remote node is not compared with nodes on the
-// caller's machine, because the caller's own network link may be what slows it down.
+// typical returns the meter with which to compare m, or nil if there is none. The candidates are the other nodes that
+// have recently answered the same kind of calls. The one with the median time per call is chosen. A remote node is not
+// compared with local ones, because the caller's own network link may be what slows it down.
 func (m *meter) typical(all map[Source]*meter) *meter {
 	var others []*meter
 	for _, o := range all {

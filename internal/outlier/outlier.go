@@ -129,7 +129,7 @@ func (w *Watch) compare() {
 	for _, m := range w.meters {
 		m.fade()
 	}
-	w.review()
+	w.publishAndRetest()
 	if len(w.meters) == 0 {
 		w.timer = nil // the next call of Begin starts it again
 		return

@@ -67,8 +67,8 @@ func (w *Watch) confirm(m *meter, typical string) {
 	}
 }
 
-// review publishes the verdicts, and starts the tests that are due. w.mu is held.
-func (w *Watch) review() {
+// publishAndRetest publishes the verdicts, and starts the tests that are due. w.mu is held.
+func (w *Watch) publishAndRetest() {
 	var slow []string
 	for id, v := range w.verdicts {
 		if v.isSlow() {

@@ -14,14 +14,14 @@ func Advertised(ctx context.Context, listener string, peers []string) (string, e
 	if ip := net.ParseIP(host); host != "" && !ip.IsUnspecified() {
 		return listener, nil
 	}
-	last := error(ozerr.New(ozerr.InvalidArgument, "finding the own address needs the address of a metadata server"))
+	lastErr := error(ozerr.New(ozerr.InvalidArgument, "finding the own address needs the address of a metadata server"))
 	for _, peer := range peers {
 		c, err := dialByName(ctx, "udp", peer, systemResolver, nil) // sends nothing
 		if err != nil {
-			last = ozerr.Wrap(ozerr.Unavailable, err, "finding the route to the metadata server %s", peer)
+			lastErr = ozerr.Wrap(ozerr.Unavailable, err, "finding the route to the metadata server %s", peer)
 			continue
 		}
 		return net.JoinHostPort(c.LocalAddr().(*net.UDPAddr).IP.String(), port), c.Close()
 	}
-	return "", last
+	return "", lastErr
 }

@@ -179,7 +179,7 @@ var errClosed = ozerr.New(ozerr.Unavailable, "the rpc client is closed")
 func (s *slot) get(ctx context.Context) (*clientConn, error) {
 	for {
 		s.mu.Lock()
-		conn, wait, err := s.ready()
+		conn, wait, err := s.connOrDial()
 		s.mu.Unlock()
 		if conn != nil || err != nil {
 			return conn, err
@@ -200,19 +200,19 @@ func (s *slot) get(ctx context.Context) (*clientConn, error) {
 	}
 }
 
-// ready returns the connection, a channel to wait on for a dial, or an error. s.mu is held.
-func (s *slot) ready() (*clientConn, <-chan struct{}, error) {
+// connOrDial returns the connection, a channel to wait on for a dial, or an error. s.mu is held.
+func (s *slot) connOrDial() (*clientConn, <-chan struct{}, error) {
 	if s.closed {
 		return nil, nil, errClosed
 	}
 	if s.conn != nil {
-		err := s.conn.reason()
+		err := s.conn.closedErr()
 		if err == nil {
 			return s.conn, nil, nil
 		}
 		// The connection is broken. If it has never received anything, it counts as a failed dial, so a pause follows.
 		if s.conn.reads.Load() == 0 {
-			s.failed(ozerr.Wrap(ozerr.Unavailable, err, "connection to %s", s.client.addr))
+			s.pauseAfter(ozerr.Wrap(ozerr.Unavailable, err, "connection to %s", s.client.addr))
 		}
 		s.conn = nil
 	}
@@ -264,7 +264,7 @@ func (s *slot) dial() {
 	s.dialing = nil
 	switch {
 	case err != nil:
-		s.failed(err)
+		s.pauseAfter(err)
 	case s.closed:
 		conn.fail(errClosed)
 		s.err = errClosed
@@ -297,8 +297,8 @@ func (c *Client) open(ctx context.Context) (*clientConn, error) {
 	return conn, nil
 }
 
-// failed records why there is no connection, and when to try again.
-func (s *slot) failed(err error) {
+// pauseAfter records why there is no connection, and when to try again.
+func (s *slot) pauseAfter(err error) {
 	s.err = err
 	s.retryAt = time.Now().Add(s.backoff.Next())
 }

@@ -52,7 +52,7 @@ func newClientConn(c *Client, nc net.Conn) *clientConn {
 	c.wg.Go(func() { cc.watch(c.opts.PingEvery, c.opts.PingTimeout, withPings) })
 	c.wg.Go(func() {
 		cc.fail(cc.readLoop(withoutTLS))
-		cc.lose() // fails the calls that still wait
+		cc.failPendingCalls()
 	})
 	return cc
 }
@@ -112,12 +112,12 @@ func (cc *clientConn) deliver(f frame) error {
 	return err
 }
 
-// lose fails the remaining calls when the connection is lost.
-func (cc *clientConn) lose() {
+// failPendingCalls fails the remaining calls when the connection is lost.
+func (cc *clientConn) failPendingCalls() {
 	cc.mu.Lock()
 	calls := cc.pending
 	cc.pending = nil
-	cc.lost = cc.unavailable(cc.reason())
+	cc.lost = cc.unavailable(cc.closedErr())
 	cc.mu.Unlock()
 	for _, c := range calls {
 		c.err = cc.lost
@@ -181,7 +181,7 @@ func (cc *clientConn) do(ctx context.Context, method string, req proto.Message, 
 	head, err := cc.encode(h, method, ids, req, len(in))
 	if err != nil {
 		if cc.remove(id) == nil {
-			<-c.done // the connection was lost meanwhile, and lose is failing the call
+			<-c.done // the connection was lost meanwhile, and failPendingCalls has taken the call
 		}
 		return nil, err
 	}

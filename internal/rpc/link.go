@@ -105,8 +105,8 @@ func (l *link) fail(err error) {
 	}
 }
 
-// reason returns why the link is closed, nil while it works.
-func (l *link) reason() error {
+// closedErr returns why the link is closed, nil while it works.
+func (l *link) closedErr() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.err
@@ -193,9 +193,11 @@ func (l *link) withdraw(call uint64) bool {
 	return false
 }
 
-// take waits for frames, and removes a batch of them from the queue, in the memory of spare. The batch ends with the
-// first large payload, which takes long to write, so that the frames behind it can still be withdrawn if their calls
-// are canceled. ok is false when the link is closed.
+// take waits for frames, and removes a batch of them from the queue. The batch reuses the slice spare. ok is false when
+// the link is closed.
+//
+// A large payload ends the batch, because it takes long to write. The frames behind it stay in the queue, where a
+// canceled call can still withdraw them.
 func (l *link) take(spare []outgoing) (batch []outgoing, ok bool) {
 	for {
 		l.mu.Lock()

@@ -75,17 +75,17 @@ func Scan(f vfs.File, salt uint64, from int64, visit func(Found) error) (Result,
 }
 
 type scanner struct {
-	f       vfs.File
-	salt    uint64
-	size    int64
-	visit   func(Found) error
-	durable int64   // largest seen
-	tail    []Found // valid headers not below durable, not visited yet
-	gaps    []Gap
-	last    int64 // where the last valid record ends
-	tornEnd int64 // where a record would end whose payload is cut short
-	buf     []byte
-	bufAt   int64 // where in the log buf begins
+	f        vfs.File
+	salt     uint64
+	size     int64
+	visit    func(Found) error
+	durable  int64   // largest seen
+	tail     []Found // valid headers not below durable, not visited yet
+	gaps     []Gap
+	validEnd int64 // where the last valid record ends
+	tornEnd  int64 // where a record would end whose payload is cut short
+	buf      []byte
+	bufAt    int64 // where in the log buf begins
 }
 
 // step reads the record or the gap at off, and returns where it ends.
@@ -101,19 +101,19 @@ func (s *scanner) step(off int64) (int64, error) {
 	}
 	// Each record states how much of the log was synced when it was written. That can only be bytes before the record.
 	s.durable = max(s.durable, min(int64(r.Durable), off))
-	s.last = r.End(off)
+	s.validEnd = r.End(off)
 	if off < s.durable && len(s.tail) == 0 {
-		return s.last, s.visit(Found{off, r})
+		return s.validEnd, s.visit(Found{off, r})
 	}
 	// The record waits in s.tail until a later one shows it to be durable, or finish verifies it. Its table is copied,
 	// because the next read reuses the buffer.
 	r.Table = append([]byte(nil), r.Table...)
 	s.tail = append(s.tail, Found{off, r})
-	return s.last, s.flush()
+	return s.validEnd, s.visitDurable()
 }
 
-// flush visits waiting records that are now known to be durable.
-func (s *scanner) flush() error {
+// visitDurable visits waiting records that are now known to be durable.
+func (s *scanner) visitDurable() error {
 	n := 0
 	for n < len(s.tail) && s.tail[n].Off < s.durable {
 		if err := s.visit(s.tail[n]); err != nil {
@@ -128,7 +128,7 @@ func (s *scanner) flush() error {
 // finish ends a scan that began at the offset from. It decides which invalid bytes are corruption and which are an
 // interrupted write (the torn tail), visits the remaining records, and computes where the next record goes.
 func (s *scanner) finish(from int64) (Result, error) {
-	res := Result{End: max(from, s.last), Size: s.size, Checked: s.durable}
+	res := Result{End: max(from, s.validEnd), Size: s.size, Checked: s.durable}
 	// If nothing is cut off, the next record goes behind the file, and behind the payload that a torn record claims.
 	res.UncutEnd = AlignUp(max(s.size, s.tornEnd))
 	// A gap in durable bytes is corruption. The first gap after them begins the torn tail, which is cut off.
@@ -141,7 +141,7 @@ func (s *scanner) finish(from int64) (Result, error) {
 			break
 		}
 	}
-	cut, err := s.cutTail(cut) // an incomplete payload moves the cut further back
+	cut, err := s.findCut(cut) // an incomplete payload moves the cut further back
 	if err != nil {
 		return res, err
 	}
@@ -165,24 +165,25 @@ func (s *scanner) finish(from int64) (Result, error) {
 	return res, nil
 }
 
-// cutTail verifies the payloads of the tail, which are the records that are not known to be durable. It returns the
-// offset of the first incomplete one, or cut if that is lower. A bad payload is excused if a later record deletes its
-// block, because a deletion erases the bytes.
-func (s *scanner) cutTail(cut int64) (int64, error) {
-	deleted := s.deletionsInTail()
+// findCut returns where to truncate the log after a crash: at the first record with a bad payload, and at cut at the
+// latest. It checks only s.tail, the records that are not known to be durable.
+//
+// A bad payload is excused if a later record deletes its block, because a deletion erases the bytes.
+func (s *scanner) findCut(cut int64) (int64, error) {
+	deletedAt := s.deletionsInTail()
 	var excused []Found // records whose payload a later deletion may have punched
 	for _, r := range s.tail {
 		if r.Off >= cut {
 			break
 		}
-		whole, err := s.payloadOK(r)
+		isIntact, err := s.payloadOK(r)
 		if err != nil {
 			return 0, err
 		}
-		if whole {
+		if isIntact {
 			continue
 		}
-		if isDeletedLater := deleted[r.Local] > r.Off; !isDeletedLater {
+		if isDeletedLater := deletedAt[r.Local] > r.Off; !isDeletedLater {
 			cut = r.Off
 			break
 		}
@@ -191,7 +192,7 @@ func (s *scanner) cutTail(cut int64) (int64, error) {
 	// An excuse is void if the delete record is itself cut off. The cut then moves back, which can void the excuses of
 	// earlier records, so the loop runs backwards.
 	for i := len(excused) - 1; i >= 0; i-- {
-		if deleted[excused[i].Local] >= cut {
+		if deletedAt[excused[i].Local] >= cut {
 			cut = min(cut, excused[i].Off)
 		}
 	}

@@ -169,7 +169,7 @@ func (m *Mem) lookup(op, name string) (*memNode, error) {
 	return n, nil
 }
 
-func (m *Mem) dirOf(op, name string) error {
+func (m *Mem) checkParent(op, name string) error {
 	if n := m.live[path.Dir(path.Clean(name))]; n == nil || !n.dir {
 		return &fs.PathError{Op: op, Path: name, Err: fs.ErrNotExist}
 	}
@@ -180,7 +180,7 @@ func (m *Mem) dirOf(op, name string) error {
 func (m *Mem) Create(name string) (vfs.File, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if err := m.dirOf("create", name); err != nil {
+	if err := m.checkParent("create", name); err != nil {
 		return nil, err
 	}
 	if m.live[path.Clean(name)] != nil {
@@ -216,7 +216,7 @@ func (m *Mem) Rename(oldname, newname string) error {
 	defer m.mu.Unlock()
 	n, err := m.lookup("rename", oldname)
 	if err == nil {
-		err = m.dirOf("rename", newname)
+		err = m.checkParent("rename", newname)
 	}
 	if err != nil {
 		return err
@@ -292,7 +292,7 @@ func (m *Mem) SyncDir(dir string) error {
 func (m *Mem) Lock(name string) (io.Closer, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if err := m.dirOf("lock", name); err != nil {
+	if err := m.checkParent("lock", name); err != nil {
 		return nil, err
 	}
 	name = path.Clean(name)

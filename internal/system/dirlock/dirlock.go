@@ -51,7 +51,7 @@ func Acquire(dir string) (*Lock, error) {
 		return nil, fmt.Errorf("lock %s: %w", dir, err)
 	}
 	l := &Lock{Dir: dir, file: f, stop: func() {}}
-	err = l.sign()
+	err = l.writeHolder()
 	isDiskFull := errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT)
 	if err != nil && !isDiskFull { // on a full disk, the lock holds without the name of its process
 		return nil, errors.Join(err, l.Release())
@@ -59,8 +59,8 @@ func Acquire(dir string) (*Lock, error) {
 	return l, nil
 }
 
-// sign writes the process that holds the lock to the lock file, for error messages.
-func (l *Lock) sign() error {
+// writeHolder writes the process that holds the lock to the lock file, for error messages.
+func (l *Lock) writeHolder() error {
 	host, err := os.Hostname()
 	if err != nil {
 		return err
@@ -72,7 +72,7 @@ func (l *Lock) sign() error {
 	return err
 }
 
-// holder returns the process that sign has written, as a part of an error message.
+// holder returns the process that writeHolder has written, as a part of an error message.
 func holder(f *os.File) string {
 	text := make([]byte, 200)
 	n, _ := f.ReadAt(text, 0) // a short file is the usual case

@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// WithTimeout returns a context that expires after a silence without progress, and after LongestWait in spite of
-// progress. The function progress returns the time of the last progress. It is called only when the time is up.
+// WithTimeout returns a context whose timeout is extended while there is progress. It expires when the last progress is
+// longer ago than silence. Progress extends it to at most LongestWait. The function progress returns the time of the
+// last progress, and is called only when the time is up.
 func WithTimeout(parent context.Context, silence time.Duration,
 	progress func(context.Context) time.Time) (context.Context, context.CancelFunc) {
 	running, end := context.WithCancelCause(parent)
