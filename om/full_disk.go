@@ -222,8 +222,7 @@ func (s *Server) lookAtSpace() {
 // the disk's reserve. But every change first takes space in the log. So at the level Critical, only an administrator's
 // requests to free history are accepted, and those that take rights away.
 func (s *Server) checkSpace(req *ompb.Request) error {
-	rewrites := req.GetRestoreKeys() != nil || req.GetReplaceLocks() != nil
-	if rewrites { // a few pages of versions can use up a small reserve within a second
+	if rewritesVersions(req) { // a few pages of versions can use up a small reserve within a second
 		s.measureSpace()
 	}
 	if _, _, low := s.space.figures(); !low {
@@ -241,18 +240,11 @@ func (s *Server) checkSpace(req *ompb.Request) error {
 	if s.takesRightsAway(req) { // the access key that has filled the disk must be shut out
 		return nil
 	}
-	grows := rewrites || addsMetadata(req)
-	isOrdinaryChange := req.Operation().GetKind() == ompb.Operation_CHANGE && !freesHistory(req)
-	if isCritical && isOrdinaryChange {
-		grows = true // even its entry in the log is too much now
-	}
+	grows := false
 	err := s.node.View(func(tx *table.Txn) error {
-		if state.ChangesOnlyRights(tx, req) {
-			grows = isCritical // a change of rights may use the reserve until then
-		}
 		// In a bucket with an undo window, even a deletion adds rows. Deleting without keeping the past versions would
 		// let anyone who can fill the disk destroy objects permanently.
-		grows = grows || state.AddsToUndoWindow(tx, req)
+		grows = countsAsGrowth(tx, req, isCritical) || state.AddsToUndoWindow(tx, req)
 		return tx.Err()
 	})
 	if err != nil || !grows {
@@ -260,6 +252,24 @@ func (s *Server) checkSpace(req *ompb.Request) error {
 	}
 	hasSuccessor := s.member.Voters() > 1 && !s.space.noSuccessor.Load()
 	return s.space.errorIfFull(hasSuccessor)
+}
+
+// countsAsGrowth reports whether a request takes more space than a full disk can spare. isCritical says that the disk
+// has reached the level Critical. Even an entry in the log is too much then.
+func countsAsGrowth(tx *table.Txn, req *ompb.Request, isCritical bool) bool {
+	if state.ChangesOnlyRights(tx, req) {
+		return isCritical // a change of rights may use the reserve until then
+	}
+	if rewritesVersions(req) || addsMetadata(req) {
+		return true
+	}
+	isOrdinaryChange := req.Operation().GetKind() == ompb.Operation_CHANGE && !freesHistory(req)
+	return isCritical && isOrdinaryChange
+}
+
+// rewritesVersions reports whether a request writes a whole page of versions again.
+func rewritesVersions(req *ompb.Request) bool {
+	return req.GetRestoreKeys() != nil || req.GetReplaceLocks() != nil
 }
 
 // addsMetadata reports whether a request makes the tables grow, as far as the request alone shows that.

@@ -1,7 +1,6 @@
 package om
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -87,45 +86,55 @@ func (s *Server) withReplications(reports []*ompb.JobStatus) (all []*ompb.JobSta
 }
 
 // replicationStatus describes how far the replication to a target lags behind, and why.
+// It returns the target's job from reports, with a new report in place of the gateway's.
 func replicationStatus(t *ompb.ReplicationTarget, reports []*ompb.JobStatus) *ompb.JobStatus {
 	j := jobOf(t, reports)
+	failure := t.Failure
 	outage := int64(0) // for how long the sender has been unable to use the target
 	if j.Report.Error != "" {
 		outage = j.Report.GetAgeNs()
-		j.Report.Error = "nothing can be sent: " + j.Report.Error
+		failure = "nothing can be sent: " + j.Report.Error
 	}
 	age := outage // of the oldest unsent change, but at least as long as the outage
 	if t.OldestNs != 0 {
 		age = max(time.Now().UnixNano()-t.OldestNs, outage)
 	}
-	j.Report = &ompb.JobReport{
-		Title: "Replication", Text: describeTarget(t),
-		AgeNs: &age, LateAfterNs: int64(replicationLate), Waiting: t.Waiting - t.Failed, Failed: t.Failed,
-		Error: cmp.Or(j.Report.Error, t.Failure),
-	}
-	if sendsExisting(t) {
-		j.Report.AgeNs = nil // there is no time yet up to which the target is complete
-		j.Report.Text += ", with existing objects"
-	}
-	if t.LeftOut > 0 {
-		j.Report.Text += fmt.Sprintf("; %d versions were received by replication or import, and not forwarded",
-			t.LeftOut)
-	}
-	if t.LostDeletions {
-		j.Report.Text += "; the target may still have versions that were deleted here"
-	}
 	// The scan for existing objects advances only while a gateway sends. Without one, the age of the scan counts.
 	if t.Scan != nil && !j.Running {
 		age = max(age, time.Now().UnixNano()-t.ScanBeganNs)
 	}
-	j.Late = age > int64(replicationLate) || outage > int64(outageTolerated)
-	// After a recovery or an undo, the target may lack versions that count as sent, so no age can be given.
-	if t.Unchecked != 0 {
-		j.Late = true
-		j.Report.AgeNs = nil
-		j.Report.Error = strings.TrimSuffix(t.UncheckedWarning()+"; "+j.Report.Error, "; ")
+	isBehind := age > int64(replicationLate) || outage > int64(outageTolerated)
+	// After a recovery or an undo, the target may lack versions that count as sent.
+	isUnchecked := t.Unchecked != 0
+	if isUnchecked {
+		failure = strings.TrimSuffix(t.UncheckedWarning()+"; "+failure, "; ")
+	}
+
+	j.Late = isBehind || isUnchecked
+	j.Report = &ompb.JobReport{
+		Title: "Replication", Text: describeReplication(t), Error: failure,
+		LateAfterNs: int64(replicationLate), Waiting: t.Waiting - t.Failed, Failed: t.Failed,
+	}
+	// An age promises that the target has all older versions, so it is left out while some of them may be lacking.
+	if !sendsExisting(t) && !isUnchecked {
+		j.Report.AgeNs = &age
 	}
 	return j
+}
+
+// describeReplication names a target for the status, and says how it may differ from the bucket.
+func describeReplication(t *ompb.ReplicationTarget) string {
+	text := describeTarget(t)
+	if sendsExisting(t) {
+		text += ", with existing objects"
+	}
+	if t.LeftOut > 0 {
+		text += fmt.Sprintf("; %d versions were received by replication or import, and not forwarded", t.LeftOut)
+	}
+	if t.LostDeletions {
+		text += "; the target may still have versions that were deleted here"
+	}
+	return text
 }
 
 func describeTarget(t *ompb.ReplicationTarget) string {

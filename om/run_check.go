@@ -38,22 +38,32 @@ func (s *Server) checkIsRequested(time.Time) bool {
 func (s *Server) checkStore(ctx context.Context, t *leaderState) error {
 	began := time.Now()
 	if r := t.checks.Next(); r != nil {
-		throttle := &check.Throttle{Requests: s.clientRequests.Load} // rests only while clients are active
-		report, err := s.runCheck(ctx, t, r.CheckStore, func(done float64) error {
-			r.Advance(began, done)
-			throttle.Rest(ctx)
-			return nil
-		})
-		if ctx.Err() != nil || s.node.Failed() { // the next om begins again
-			report = nil
-			err = ozerr.New(ozerr.Unavailable, "the metadata server has stopped during the check")
-		}
-		r.End(report, err) // the operator gets the error
-		return s.replaceWrongRows(ctx, report)
+		return s.runRequestedCheck(ctx, t, r, began)
 	}
 	if due, err := s.checkIsDue(ctx, t); err != nil || !due {
 		return err
 	}
+	return s.runScheduledCheck(ctx, t)
+}
+
+// runRequestedCheck runs a check for an operator, who gets its progress and its result through r.
+func (s *Server) runRequestedCheck(ctx context.Context, t *leaderState, r *check.Requested, began time.Time) error {
+	throttle := &check.Throttle{Requests: s.clientRequests.Load} // rests only while clients are active
+	report, err := s.runCheck(ctx, t, r.CheckStore, func(done float64) error {
+		r.Advance(began, done)
+		throttle.Rest(ctx)
+		return nil
+	})
+	if ctx.Err() != nil || s.node.Failed() { // the next om begins again
+		report = nil
+		err = ozerr.New(ozerr.Unavailable, "the metadata server has stopped during the check")
+	}
+	r.End(report, err) // the operator gets the error
+	return s.replaceWrongRows(ctx, report)
+}
+
+// runScheduledCheck runs the regular check in the background.
+func (s *Server) runScheduledCheck(ctx context.Context, t *leaderState) error {
 	throttle := &check.Throttle{} // always rests
 	report, err := s.runCheck(ctx, t, &ompb.CheckStore{}, func(float64) error {
 		throttle.Rest(ctx)

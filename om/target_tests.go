@@ -36,14 +36,15 @@ func (t *targetTests) relay(now time.Time, test *ompb.TargetTest) (*ompb.TargetT
 	if test == nil {
 		return t.pending(), nil
 	}
+	if t.byID == nil {
+		t.byID = map[string]relayedTest{}
+	}
 	known := t.byID[test.Id].test
 	switch {
 	case known.GetDone():
 		test = known
 	case known == nil && len(t.byID) >= maxTargetTests:
 		return nil, ozerr.New(ozerr.Unavailable, "too many targets are being tested")
-	case t.byID == nil:
-		t.byID = map[string]relayedTest{}
 	}
 	t.byID[test.Id] = relayedTest{test, now}
 	return &ompb.TargetTests{Tests: []*ompb.TargetTest{test}}, nil

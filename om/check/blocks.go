@@ -129,10 +129,12 @@ func gatherBlockFacts(id blockID, accounts []*account) blockFacts {
 				f.mend.References = append(f.mend.References, []byte(a.detail))
 			}
 		case blockTable: // one account for each length and checksum that the block is said to have
-			f.count += a.stated // the reference count in the block's row
-			// Either only the block's row has this length and checksum, or they count as one content that objects have.
-			f.otherContent = f.otherContent || a.expected == 0
-			f.contents += int(min(a.expected, 1))
+			f.count += a.stated  // the reference count in the block's row
+			if a.expected == 0 { // only the block's row has this length and checksum
+				f.otherContent = true
+			} else {
+				f.contents++
+			}
 		case deletedTable: // sources are the rows that queue the block for deletion
 			f.mend.Queued = a.sources
 		}

@@ -187,6 +187,13 @@ func (d *data) list(ctx context.Context, p *page, m *member, readData bool) {
 // retryAfter is the pause before a datanode is asked for the second and last time.
 const retryAfter = time.Second
 
+// isAboutStoredBytes reports whether an error is a datanode's answer that data are missing or damaged.
+func isAboutStoredBytes(err error) bool {
+	return slices.Contains([]ozerr.Code{
+		ozerr.ContainerNotFound, ozerr.BlockNotFound, ozerr.ChecksumMismatch, ozerr.DiskFailed,
+	}, ozerr.CodeOf(err))
+}
+
 // ask calls a datanode. After two errors that say nothing about the stored bytes, such as timeouts, the datanode counts
 // as silent, and this check does not call it again.
 func (d *data) ask(ctx context.Context, node *commonpb.Node, call func() error) error {
@@ -195,9 +202,7 @@ func (d *data) ask(ctx context.Context, node *commonpb.Node, call func() error) 
 	}
 	for attempt := 1; d.silent[node.Id] == nil; attempt++ {
 		err := call()
-		if err == nil || slices.Contains([]ozerr.Code{
-			ozerr.ContainerNotFound, ozerr.BlockNotFound, ozerr.ChecksumMismatch, ozerr.DiskFailed,
-		}, ozerr.CodeOf(err)) {
+		if err == nil || isAboutStoredBytes(err) {
 			return err
 		}
 		if attempt == 2 || !ticks.Sleep(ctx, retryAfter) {

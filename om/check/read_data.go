@@ -204,6 +204,13 @@ func (s *stripes) add(offset uint64) {
 			s.addData(cells[i][:min(size, s.rest)])
 		}
 	}
+	s.checkParity(cells, size)
+}
+
+// checkParity notes in s.wrongParity which parity cells of a stripe do not fit its data cells. Each cell has size
+// bytes. The parity entries of cells may be replaced.
+func (s *stripes) checkParity(cells [][]byte, size uint64) {
+	dataShards := int(s.encoding.Data)
 	code, err := reedsolomon.New(dataShards, len(cells)-dataShards, reedsolomon.WithMaxGoroutines(1))
 	if size == 0 || err != nil {
 		return

@@ -170,21 +170,27 @@ type Throttle struct {
 	requests uint64    // at the end of the last one
 }
 
+// nextRestFactor returns how many times as long as its last slice of work the check has to rest. A scheduled check
+// always rests. A requested one rests only if clients have sent requests since the last call.
+func (t *Throttle) nextRestFactor() time.Duration {
+	if isScheduled := t.Requests == nil; isScheduled {
+		return scheduledRest
+	}
+	before := t.requests
+	t.requests = t.Requests()
+	if t.requests == before {
+		return 0
+	}
+	return requestedRest
+}
+
 // Rest is called between steps of the work. After each workSlice, it sleeps for a multiple of the time worked.
 func (t *Throttle) Rest(ctx context.Context) {
 	took := time.Since(t.began)
 	if took < workSlice {
 		return
 	}
-	factor := time.Duration(scheduledRest)
-	if t.Requests != nil { // an operator has requested the check; Requests counts the requests of clients
-		before := t.requests
-		t.requests = t.Requests()
-		factor = requestedRest
-		if t.requests == before {
-			factor = 0 // an operator waits, and there is no client to disturb
-		}
-	}
+	factor := t.nextRestFactor()
 	if !t.began.IsZero() && factor > 0 { // began is zero in the first call
 		worked := min(took, 10*workSlice) // a longer step has waited for something
 		ticks.Sleep(ctx, factor*worked)

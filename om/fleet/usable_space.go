@@ -18,6 +18,17 @@ type Filling struct {
 	Left    uint64 // free space that placement cannot use
 }
 
+// stepsPerDisk returns in how many steps Fill fills the average disk. Among many disks the rounding errors cancel out,
+// so fewer steps are enough: 192 for 8 disks, but 15 for 100.
+func stepsPerDisk(disks int) int {
+	const (
+		stepsOfAllDisks = 1536
+		fewestSteps     = 2
+		mostSteps       = 192
+	)
+	return min(max(stepsOfAllDisks/max(disks, 1), fewestSteps), mostSteps)
+}
+
 // Fill simulates uploads of large objects until one would fail, and returns how much has fitted. Each working datanode
 // needs its Capacity, and its Remaining is what uploads may use there. cluster has the datanodes that are expected to
 // take blocks, now or after a short outage.
@@ -27,16 +38,8 @@ func (p Policy) Fill(cluster, working []Candidate) (f Filling) {
 		f.Left += n.Remaining
 		capacity += n.Capacity
 	}
-	// The disks are filled in steps, as if container by container, and the average disk is full after "steps" of them.
-	// Among many disks the rounding errors cancel out, so fewer steps are enough: 192 for 8 disks, but 15 for 100.
-	const (
-		stepsOfAllDisks = 1536
-		fewestSteps     = 2
-		mostSteps       = 192
-	)
-	steps := min(max(stepsOfAllDisks/max(len(working), 1), fewestSteps), mostSteps)
-	// The part of a disk's capacity that one step writes.
-	share := float64(f.Left) / float64(max(capacity, 1)) / float64(steps)
+	// The disks are filled in steps, as if container by container. One step writes this share of a disk's capacity.
+	share := float64(f.Left) / float64(max(capacity, 1)) / float64(stepsPerDisk(len(working)))
 	random := rand.New(rand.NewPCG(1, 1)) // the same disks always give the same figure
 	d := Datanodes{Cluster: cluster, Working: len(working), Writable: slices.Clone(working)}
 	for {
@@ -139,14 +142,15 @@ func (e *Estimator) fill(p Policy, cluster, working []Candidate) Filling {
 		isSameStore := old.policy == p && slices.Equal(old.cluster, cluster)
 		return isSameStore && slices.EqualFunc(old.working, working, hasNearlySameSpace)
 	})
-	if i < 0 {
-		fresh := estimate{p, cluster, working, p.Fill(cluster, working)}
-		// The most recently used estimate comes first, so a full cache drops its last one.
-		e.recent = append(e.recent[:min(len(e.recent), estimatesKept-1)], fresh)
-		i = len(e.recent) - 1
+	var found estimate
+	if i >= 0 {
+		found = e.recent[i]
+		e.recent = slices.Delete(e.recent, i, i+1)
+	} else {
+		found = estimate{p, cluster, working, p.Fill(cluster, working)}
+		e.recent = e.recent[:min(len(e.recent), estimatesKept-1)] // a full cache drops its last estimate
 	}
-	found := e.recent[i]
-	e.recent = slices.Insert(slices.Delete(e.recent, i, i+1), 0, found) // moves it to the front
+	e.recent = slices.Insert(e.recent, 0, found) // the most recently used one comes first
 	return found.Filling
 }
 

@@ -171,8 +171,10 @@ func (t *task) mayWriteNothing() bool {
 // container has changed meanwhile.
 func (m *Manager) join(ctx context.Context, t *task) error {
 	if t.Kind == evaluation.Copy {
-		// remove is empty if the copy replaces no member.
-		remove := slices.DeleteFunc([]string{t.Replaces}, func(id string) bool { return id == "" })
+		remove := []string{}
+		if t.Replaces != "" {
+			remove = append(remove, t.Replaces)
+		}
 		return m.setReplicas(ctx, t.Container, []string{t.Node}, remove)
 	}
 	var info *ompb.ContainerInfo

@@ -128,15 +128,15 @@ func (n *copyCount) copiesOf(c *evaluation.Container) (g safety.Group) {
 	for _, r := range members {
 		g.Copies = append(g.Copies, safety.Copy{Server: r.Node.ID, Condition: n.condition(c, r, complete)})
 	}
-	// Clients read only from members of the replica set, so other holders get the zero condition, Gone. They are listed
+	// Clients read only from members of the replica set, so other holders count as Gone. They are listed
 	// all the same, because they may be the last source for a repair.
 	for _, r := range c.Replicas {
 		if !r.Member {
-			g.Copies = append(g.Copies, safety.Copy{Server: r.Node.ID})
+			g.Copies = append(g.Copies, safety.Copy{Server: r.Node.ID, Condition: safety.Gone})
 		}
 	}
 	for _, stray := range c.Strays {
-		g.Copies = append(g.Copies, safety.Copy{Server: stray.Node.ID})
+		g.Copies = append(g.Copies, safety.Copy{Server: stray.Node.ID, Condition: safety.Gone})
 	}
 	return g
 }

@@ -65,6 +65,13 @@ func (a *assessment) noteRebuildable(n *copyCount, c *evaluation.Container, v ev
 	if isUnreadable(v) || lacksOnlyLostBlocks {
 		return
 	}
+	if !a.hasAllCopies(n, c, v) {
+		a.rebuildable++
+	}
+}
+
+// hasAllCopies reports whether a container has its full redundancy, so that nobody has to wait for a rebuild.
+func (a *assessment) hasAllCopies(n *copyCount, c *evaluation.Container, v evaluation.Verdict) bool {
 	least := safety.Good // the worst condition in which a copy still counts
 	memberLacksBlocks := v.LostWhileOpen || c.Incomplete
 	mayLackBlocks := memberLacksBlocks || a.unconfirmed[c.Info.Id]
@@ -88,7 +95,5 @@ func (a *assessment) noteRebuildable(n *copyCount, c *evaluation.Container, v ev
 		}
 		return safety.Good
 	}
-	if !group.Complete(least, conditionOf) {
-		a.rebuildable++
-	}
+	return group.Complete(least, conditionOf)
 }

@@ -89,28 +89,15 @@ func (t *tally) add(s *survey, c *evaluation.Container, v evaluation.Verdict) *s
 	contribution := &share{state: c.Info.State, health: v.Health, follows: !c.Info.FixedScheme,
 		stored: t.addStored(s, c, v),
 		nodes:  make([]string, 0, len(c.Info.Nodes))}
-	// No object needs a container with only freed blocks. Repairs skip those blocks, so such a container can look
-	// under-replicated instead of empty until the datanodes have deleted them.
-	hasOnlyFreedBlocks := !c.Listed && v.Health == evaluation.UnderReplicated
-	isEmpty := v.Health == evaluation.Empty
-	hasObjects := !isEmpty && !hasOnlyFreedBlocks
-	contribution.needed = hasObjects && !isAbandoned(c)
+	contribution.needed = isNeededByObjects(c, v)
+	contribution.unhealthy = countUnhealthy(c)
 	for i, id := range c.Info.Nodes {
-		isShardOfEmpty := isEmpty && i < len(c.Shards)
+		isShardOfEmpty := v.Health == evaluation.Empty && i < len(c.Shards)
 		if isShardOfEmpty && c.Shards[i].MayLeave() {
 			continue // the container must not hold up the decommissioning of this node
 		}
 		// The ID equals id. Sharing the survey's string saves memory in the cache.
 		contribution.nodes = append(contribution.nodes, s.datanode(id).ID)
-	}
-	all := c.Replicas
-	if c.Info.Encoding != nil {
-		all = c.Members()
-	}
-	for _, held := range all {
-		if held.Report.GetState() == dnpb.ContainerState_UNHEALTHY && held.Node.Health != fleet.Dead {
-			contribution.unhealthy++
-		}
 	}
 	t.count(contribution, 1)
 	// An open container normally has no health.
@@ -118,6 +105,31 @@ func (t *tally) add(s *survey, c *evaluation.Container, v evaluation.Verdict) *s
 		t.addSample(c, v, s.view)
 	}
 	return contribution
+}
+
+// isNeededByObjects reports whether a container may have blocks that are in use.
+func isNeededByObjects(c *evaluation.Container, v evaluation.Verdict) bool {
+	// Repairs skip freed blocks. So a container with only those can look under-replicated instead of empty, until the
+	// datanodes have deleted them.
+	hasOnlyFreedBlocks := !c.Listed && v.Health == evaluation.UnderReplicated
+	if v.Health == evaluation.Empty || hasOnlyFreedBlocks {
+		return false
+	}
+	return !isAbandoned(c)
+}
+
+// countUnhealthy counts a container's damaged replicas or shards on living datanodes.
+func countUnhealthy(c *evaluation.Container) (n int) {
+	all := c.Replicas
+	if c.Info.Encoding != nil {
+		all = c.Members()
+	}
+	for _, held := range all {
+		if held.Report.GetState() == dnpb.ContainerState_UNHEALTHY && held.Node.Health != fleet.Dead {
+			n++
+		}
+	}
+	return n
 }
 
 // isAbandoned reports whether a container without objects stays CLOSING, because all its datanodes are dead.

@@ -179,10 +179,8 @@ func since[K comparable](last map[K]time.Time, key K, now time.Time) time.Time {
 	return now
 }
 
-// checks reports whether a container's replicas are to be compared with om's list of blocks. That happens if a
-// replica is known to be incomplete, after a fence, and once per Config.CheckInterval. The time within the
-// interval is derived from the container's id, so the work is spread out and a new leader keeps the same schedule. A
-// regular check that begins now is added to a.due, and one that has to wait is added to a.late.
+// checks decides whether a container is checked in this round. A check compares its replicas with om's list of
+// blocks. It is urgent if a replica is known to be incomplete, and otherwise routine.
 func (a *assessment) checks(s *survey, c evaluation.Container, v evaluation.Verdict, last *assessment) bool {
 	id := c.Info.Id
 	pending := s.damage.check(id)
@@ -198,6 +196,15 @@ func (a *assessment) checks(s *survey, c evaluation.Container, v evaluation.Verd
 	if c.Incomplete && v.Health != evaluation.Missing {
 		return true
 	}
+	return a.scheduleRoutineCheck(s, c, v, last)
+}
+
+// scheduleRoutineCheck reports whether a closed container gets a check in this round that is not urgent. A regular
+// check is due once per Config.CheckInterval. It is added to a.due, or to a.late if it has to wait for a repair.
+func (a *assessment) scheduleRoutineCheck(s *survey, c evaluation.Container, v evaluation.Verdict,
+	last *assessment) bool {
+	id := c.Info.Id
+	// The start of the interval follows from the id. That spreads the work, and a new leader keeps the schedule.
 	isNewInterval := func(interval time.Duration) bool {
 		return !last.made.IsZero() && begins(id, last.made, a.made, interval)
 	}

@@ -119,6 +119,8 @@ func (g *Gateways) since(asked time.Time) (servers []Server, mayAnnounce bool) {
 		case asked.Sub(a.at) < runningWithin:
 			s.Condition = Unconfirmed
 			mayAnnounce = true
+		default:
+			s.Condition = Gone
 		}
 		servers = append(servers, s)
 	}

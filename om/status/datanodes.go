@@ -87,16 +87,19 @@ func deadMachines(f *Facts) *ompb.Problem {
 	if !f.OfMachines {
 		return nil
 	}
-	isSettled := map[string]bool{} // by host: it runs, or has been named
+	isRunning := map[string]bool{} // by host
 	for _, n := range f.Datanodes {
 		if n.Health == fleet.Healthy {
-			isSettled[n.Node.GetHost()] = true
+			isRunning[n.Node.GetHost()] = true
 		}
 	}
 	down := f.found(problems.MachinesDown)
+	isListed := map[string]bool{}
 	for _, n := range f.Datanodes {
-		if host := n.Node.GetHost(); f.isDown(n) && !isSettled[host] {
-			isSettled[host] = true
+		host := n.Node.GetHost()
+		isMachineDown := f.isDown(n) && !isRunning[host]
+		if isMachineDown && !isListed[host] {
+			isListed[host] = true
 			down.Add(host, host+", "+f.lastHeartbeat(n))
 		}
 	}

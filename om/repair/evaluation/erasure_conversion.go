@@ -356,6 +356,19 @@ func (j *evaluator) replacesLeavingMember(stray Shard) bool {
 	return slices.ContainsFunc(j.Shards, isSameShard) && !slices.Contains(j.Info.Nodes, stray.Node.ID)
 }
 
+// hasFullRedundancy reports whether the container has all its replicas or shards, and each of them is sound.
+func (j *evaluator) hasFullRedundancy() bool {
+	if j.Info.Encoding == nil {
+		return j.sound >= max(j.Factor, 1)
+	}
+	// A shard on a leaving node counts too. Its move may be waiting for the space of the old copies.
+	counts := func(sh Shard) bool {
+		isAvailable := sh.Node.inService() || sh.Node.leaving()
+		return isAvailable && j.isSound(sh.Replica)
+	}
+	return count(j.Shards, counts) == len(j.Shards)
+}
+
 // isProvenComplete reports whether the members of the replica set certainly have all blocks, with full redundancy, so
 // that old replicas and shards may be deleted.
 func (j *evaluator) isProvenComplete() bool {
@@ -364,16 +377,7 @@ func (j *evaluator) isProvenComplete() bool {
 		// to replicas, which dropEncoding does once no block can be read from its shards.
 		return j.Info.Fenced && j.Info.Encoding == nil
 	}
-	hasFullRedundancy := j.sound >= max(j.Factor, 1)
-	if j.Info.Encoding != nil {
-		// A shard on a leaving node counts too. Its move may be waiting for the very space that the deletion frees.
-		counts := func(sh Shard) bool {
-			isAvailable := sh.Node.inService() || sh.Node.leaving()
-			return isAvailable && j.isSound(sh.Replica)
-		}
-		hasFullRedundancy = count(j.Shards, counts) == len(j.Shards)
-	}
-	if !hasFullRedundancy || j.Incomplete { // Incomplete: a datanode has reported that it lacks blocks
+	if !j.hasFullRedundancy() || j.Incomplete { // Incomplete: a datanode has reported that it lacks blocks
 		return false
 	}
 	// Equal contents are not enough: each member must have been compared with om's list of blocks.

@@ -208,23 +208,24 @@ func (sh Shard) usable() bool {
 	return isAvailable && !sh.RepairFailed
 }
 
-// dropEncoding switches an empty container from shards to replicas, because an empty container needs no replica at all.
-// The leftover shards are discarded afterwards. The switch waits while enough shards to read a block may exist: clients
-// may read freed blocks until datanodes have deleted them, and before the fence, offline nodes and unreadable shards
-// may hold a block that a writer will commit.
+// mayHaveBlocks reports whether a shard of an empty container may still hold a block that somebody needs. Clients may
+// read freed blocks until the datanodes have deleted them. And before the fence, a writer may still commit a block.
+func (j *evaluator) mayHaveBlocks(sh Shard) bool {
+	isWrittenOff := sh.is(dead) && sh.Node.leaving()
+	if isWrittenOff && j.Info.Preserved {
+		// A preserved container is never fenced, so the decommissioning of the dead node has to be enough.
+		return false
+	}
+	if sh.hasBlocks() || sh.is(unsure) {
+		return true
+	}
+	return !j.Info.Fenced && sh.is(dead, unclosed, damaged)
+}
+
+// dropEncoding switches an empty container from shards to replicas. An empty replicated container needs no copy on any
+// disk, so the shards can then be discarded. The switch waits until too few shards are left to read any block.
 func (j *evaluator) dropEncoding() {
-	mayHaveBlocks := count(j.Shards, func(sh Shard) bool {
-		isWrittenOff := sh.is(dead) && sh.Node.leaving()
-		if isWrittenOff && j.Info.Preserved {
-			// A preserved container is never fenced, so the decommissioning of the dead node has to be enough.
-			return false
-		}
-		if sh.hasBlocks() || sh.is(unsure) {
-			return true
-		}
-		return !j.Info.Fenced && sh.is(dead, unclosed, damaged)
-	})
-	if mayHaveBlocks < j.Scheme().Data {
+	if count(j.Shards, j.mayHaveBlocks) < j.Scheme().Data {
 		// One node stays in the replica set. A living one is better: om could not forget a dead one before the fence.
 		keeper := j.Info.Nodes[0]
 		if i := slices.IndexFunc(j.Shards, func(sh Shard) bool { return sh.condition() != dead }); i >= 0 {

@@ -89,26 +89,28 @@ func (j *evaluator) missingReplicas() int {
 // need returns how many copies to order now.
 func (j *evaluator) need() int { return j.missingReplicas() - j.repairing - j.Arriving }
 
+// nodesToReplace returns the nodes that should leave the replica set, the least useful first.
+func (j *evaluator) nodesToReplace() (nodes []string) {
+	isDead := func(r Replica) bool { return r.condition() == dead && !r.Node.maintained() }
+	isBeyondRepair := func(r Replica) bool { return r.is(lacking, damaged) && !j.repairable(r) }
+	isLeaving := func(r Replica) bool { return r.Node.leaving() }
+	for _, shouldGo := range []func(Replica) bool{isDead, isBeyondRepair, isLeaving} {
+		for _, r := range j.members {
+			if shouldGo(r) && !slices.Contains(nodes, r.Node.ID) {
+				nodes = append(nodes, r.Node.ID)
+			}
+		}
+	}
+	return nodes
+}
+
 // orderCopies orders n copies, to nodes that still have an old replica if possible, else to nodes of the
 // caller's choice. Each copy replaces the least useful member of the replica set.
 func (j *evaluator) orderCopies(n int) {
 	if j.sources == 0 { // no living node has the container
 		return
 	}
-	var toReplace []string // the nodes to replace: first dead ones, then those beyond repair, then leaving ones
-	for _, shouldGo := range []func(Replica) bool{
-		func(r Replica) bool { return r.condition() == dead && !r.Node.maintained() },
-		func(r Replica) bool {
-			return r.is(lacking, damaged) && !j.repairable(r)
-		},
-		func(r Replica) bool { return r.Node.leaving() },
-	} {
-		for _, r := range j.members {
-			if shouldGo(r) && !slices.Contains(toReplace, r.Node.ID) {
-				toReplace = append(toReplace, r.Node.ID)
-			}
-		}
-	}
+	toReplace := j.nodesToReplace()
 	var returned []string // nodes with an old replica, which only has to be completed
 	for _, r := range j.others {
 		if r.takesCopy() {

@@ -124,6 +124,21 @@ func (p *plan) fetchAgain(c *evaluation.Container, check *Check) bool {
 		return true
 	}
 	firstNewStep := len(p.Steps)
+	p.recreateLostCopies(c)
+	// If any datanode is at its limit of orders, a step may have been left out, so a later round has to try again.
+	isLimited := slices.ContainsFunc(p.targets, func(n Datanode) bool { return !p.withinLimits(n.ID, "", 1) })
+	// The steps that were just planned get the backup as a source.
+	for i, s := range p.Steps[firstNewStep:] {
+		s.Fences = i == 0 && !c.Info.Fenced // the first step fences; if it fails, the others are skipped
+		s.Check = check
+		s.Sources = append(s.Sources, Source{Node: check.Backup})
+	}
+	return !isLimited
+}
+
+// recreateLostCopies plans a new shard for each shard on a dead datanode. A replicated container gets one new replica,
+// if all its datanodes are dead. The caller adds the backup as a source.
+func (p *plan) recreateLostCopies(c *evaluation.Container) {
 	for i, shard := range c.Shards {
 		if shard.Node.Health == fleet.Dead && !slices.Contains(c.Rebuilding, i) {
 			p.rebuild(c, evaluation.Action{Kind: evaluation.Rebuild, Shard: i, Replaces: shard.Node.ID})
@@ -136,13 +151,4 @@ func (p *plan) fetchAgain(c *evaluation.Container, check *Check) bool {
 			p.order(&Step{Action: a, Container: c.Info.Id, Bytes: copyBytes(c)})
 		}
 	}
-	// If any datanode is at its limit of orders, a step may have been left out, so a later round has to try again.
-	isLimited := slices.ContainsFunc(p.targets, func(n Datanode) bool { return !p.withinLimits(n.ID, "", 1) })
-	// The steps that were just planned get the backup as a source.
-	for i, s := range p.Steps[firstNewStep:] {
-		s.Fences = i == 0 && !c.Info.Fenced // the first step fences; if it fails, the others are skipped
-		s.Check = check
-		s.Sources = append(s.Sources, Source{Node: check.Backup})
-	}
-	return !isLimited
 }

@@ -43,18 +43,22 @@ func (p *plan) awaitsDeletions(n Datanode, level diskspace.Level, why need) bool
 	return gainsFromWaiting && why != urgent
 }
 
+// deletesOldCopiesSoon reports whether a container's copies outside its replica set are about to be deleted.
+func deletesOldCopiesSoon(v evaluation.Verdict) bool {
+	endsConversion := len(v.Actions) == 1 && v.Actions[0].Kind == evaluation.Switch
+	if endsConversion || slices.ContainsFunc(v.Actions, isDeletion) {
+		return true
+	}
+	needsNoRepair := v.Health == evaluation.Healthy || v.Health == evaluation.OverReplicated
+	needsNoConversion := v.Waits == ""
+	return needsNoRepair && needsNoConversion
+}
+
 // nodesFreeingSpace returns the datanodes with an old replica or shard that will soon be deleted.
 func nodesFreeingSpace(findings []Finding) map[string]bool {
 	nodes := map[string]bool{}
 	for _, f := range findings {
-		v := f.Verdict
-		// Old copies go after the Switch that ends a conversion, or once neither a repair nor a conversion needs them.
-		switches := len(v.Actions) == 1 && v.Actions[0].Kind == evaluation.Switch
-		isComplete := v.Health == evaluation.Healthy || v.Health == evaluation.OverReplicated
-		needsNoOldCopy := isComplete && v.Waits == ""
-		deletesSoon := switches || needsNoOldCopy
-		willDelete := deletesSoon || slices.ContainsFunc(v.Actions, isDeletion)
-		if f.Container.Info.Preserved || !willDelete {
+		if f.Container.Info.Preserved || !deletesOldCopiesSoon(f.Verdict) {
 			continue
 		}
 		for _, old := range allCopies(&f.Container) {
