@@ -34,7 +34,7 @@ func TestSmoketestIsComplete(t *testing.T) {
 			}
 			continue
 		}
-		source, err := os.ReadFile(filepath.Join("..", "..", file))
+		source, err := os.ReadFile(filepath.Join("..", "..", "..", file))
 		if err != nil || !strings.Contains(string(source), "func "+function+"(") {
 			t.Errorf("%s/%s: there is no %s", row.Suite, row.Numbers, row.By)
 		}
