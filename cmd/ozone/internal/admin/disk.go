@@ -134,7 +134,8 @@ func printDisks(out io.Writer, status client.ClusterStatus) error {
 	return w.Flush()
 }
 
-// newDiskChangeCommand returns a command that adds and removes the folders that change chooses among its arguments.
+// newDiskChangeCommand returns the command "disk add", "disk replace" or "disk remove". change says which argument is
+// the folder to add, and which the one to remove. "" stands for none.
 func newDiskChangeCommand(s *cli.Session, use, short, long string,
 	change func(args []string) (add, remove string)) *cobra.Command {
 	var force bool
@@ -251,10 +252,12 @@ all disks that are left, while the server is stopped. If none of them has a copy
   ozone admin disk recover /disk5 /disk6 --metadata /tmp/restored`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var o disks.Options
-			for _, arg := range args {
-				for _, dir := range cli.ExpandFolders(arg) {
-					o.Paths = append(o.Paths, absolute(dir))
-				}
+			dirs, err := cli.ExpandFolders(args...)
+			if err != nil {
+				return err
+			}
+			for _, dir := range dirs {
+				o.Paths = append(o.Paths, absolute(dir))
 			}
 			fmt.Fprintf(s.Out, `This gives up all disks of the store except %s.
 If the others can be mounted again, do that instead: changes that only they have are lost.
@@ -263,7 +266,7 @@ If the others can be mounted again, do that instead: changes that only they have
 				return errNotConfirmed
 			}
 			var lost []string
-			err := cli.AsOwner(o.Paths[0], func() (err error) {
+			err = cli.AsOwner(o.Paths[0], func() (err error) {
 				lost, err = disks.Recover(cmd.Context(), o, metadata)
 				return err
 			})

@@ -70,9 +70,11 @@ func newRestoreCommand(s *cli.Session) *cobra.Command {
 		Short: "Prepare a new store from a backup",
 		Long:  restoreLong,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			for _, arg := range args[1:] {
-				r.folders = append(r.folders, cli.ExpandFolders(arg)...)
+			folders, err := cli.ExpandFolders(args[1:]...)
+			if err != nil {
+				return err
 			}
+			r.folders = folders
 			r.bucket = cli.BucketName(r.bucket)
 			if err := r.checkOptions(); err != nil {
 				return err

@@ -10,23 +10,32 @@ import (
 // series matches MinIO's notation for several folders, as in /data{1...4}.
 var series = regexp.MustCompile(`\{(\d+)\.\.\.(\d+)\}`)
 
-// ExpandFolders expands the ranges in arg: /data{08...10} stands for /data08, /data09 and /data10.
-func ExpandFolders(arg string) (dirs []string) {
-	match := series.FindStringSubmatch(arg)
-	if match == nil {
-		return []string{arg}
-	}
-	before, after, _ := strings.Cut(arg, match[0])
-	first := match[1]
-	last := match[2]
-	from, _ := strconv.Atoi(first) // the pattern matches only digits
-	to, _ := strconv.Atoi(last)
-	for i := from; i <= min(to, from+maxFolders); i++ { // the limit protects against typing errors
-		number := fmt.Sprintf("%0*d", len(first), i)
-		dirs = append(dirs, ExpandFolders(before+number+after)...) // there may be more ranges: /a{1...2}/b{1...4}
-	}
-	return dirs
-}
+// maxFolders is the length of the longest range. It protects against typing errors.
+const maxFolders = 101
 
-// maxFolders protects against typing errors.
-const maxFolders = 100
+// ExpandFolders expands the ranges in args: /data{08...10} stands for /data08, /data09 and /data10. A range that
+// descends or is too long is a usage error, because the command would otherwise work on other disks than were meant.
+func ExpandFolders(args ...string) (dirs []string, _ error) {
+	for _, arg := range args {
+		match := series.FindStringSubmatch(arg)
+		if match == nil {
+			dirs = append(dirs, arg)
+			continue
+		}
+		from, _ := strconv.Atoi(match[1]) // the pattern matches only digits
+		to, _ := strconv.Atoi(match[2])
+		if to < from || to-from >= maxFolders {
+			return nil, Usagef("the range %s must ascend, and have at most %d numbers", match[0], maxFolders)
+		}
+		before, after, _ := strings.Cut(arg, match[0])
+		for i := range to - from + 1 {
+			number := fmt.Sprintf("%0*d", len(match[1]), from+i)    // with the leading zeros of the first number
+			expanded, err := ExpandFolders(before + number + after) // there may be more ranges: /a{1...2}/b{1...4}
+			if err != nil {
+				return nil, err
+			}
+			dirs = append(dirs, expanded...)
+		}
+	}
+	return dirs, nil
+}

@@ -100,7 +100,11 @@ func runLocal(ctx context.Context, s *cli.Session, o standalone.Options, flags *
 	for _, warning := range c.WithoutEffect(standalone.WhyUnused) {
 		fmt.Fprintln(s.Err, "Warning:", warning)
 	}
-	if dirs := cli.ExpandFolders(o.DataDir); len(dirs) > 1 {
+	dirs, err := cli.ExpandFolders(o.DataDir)
+	if err != nil {
+		return err
+	}
+	if len(dirs) > 1 {
 		o.DataDirs = dirs
 		o.Host.LaunchOM = OMProcess(s)
 	}

@@ -37,7 +37,11 @@ func dataDirs(env *environment, args []string) ([]string, error) {
 		if strings.Count(arg, "://") > 1 {
 			return nil, cli.Usagef("%q has several URLs: give each one as an argument of its own", arg)
 		}
-		dirs = append(dirs, cli.ExpandFolders(arg)...)
+		expanded, err := cli.ExpandFolders(arg)
+		if err != nil {
+			return nil, err
+		}
+		dirs = append(dirs, expanded...)
 	}
 	switch {
 	case len(dirs) == 0:
