@@ -60,6 +60,9 @@ func (s *session) newImportCommand(short, operation string,
 		for _, f := range failed {
 			fmt.Fprintln(s.out, "not imported:", f)
 		}
+		if len(failed) > 0 {
+			return fmt.Errorf("%s was imported only in part", args[0])
+		}
 		return s.printIfOK(err, "Imported %s\n", args[0])
 	})
 }

@@ -1,11 +1,14 @@
 package mc
 
 import (
+	"errors"
+	"os"
 	"strings"
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
+	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
 
 // Users and buckets of one store are exported and imported into another, where their keys work.
@@ -29,4 +32,13 @@ func TestCluster(t *testing.T) {
 	c.vars["MC_HOST_app"] = strings.Replace(c.vars["MC_HOST_to"], "minioadmin:secret-password", "app:password1", 1)
 	c.must("mb app/other")
 	c.fails("admin cluster iam export app", "AccessDenied")
+
+	export := api.NewIAM()
+	export.Policies["of-ldap"] = []byte(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:*"],` +
+		`"Resource":["arn:aws:s3:::*"],"Condition":{"StringEquals":{"ldap:user":["a"]}}}]}`)
+	zipped, err := export.Zip()
+	if err := errors.Join(err, os.WriteFile("partial.zip", zipped, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	c.fails("admin cluster iam import to partial.zip", "only in part")
 }
