@@ -15,11 +15,12 @@ import (
 )
 
 // A process is idle if it stays below both limits for an interval. Allocations alone would not show large transfers,
-// which reuse their buffers.
+// which reuse their buffers. The interval is longer than the pauses within a job, because memory that was given back
+// must be faulted in again, which is costly on virtual machines.
 const (
-	idleInterval      = 5 * time.Second
+	idleInterval      = 30 * time.Second
 	idleProcessorTime = idleInterval / 20
-	idleAllocations   = 4 << 20 // bytes
+	idleAllocations   = 24 << 20 // bytes
 )
 
 // leastSurplus is the number of bytes that are worth a release.

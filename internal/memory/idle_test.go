@@ -16,8 +16,8 @@ func TestOnlyAnIdleProcessWithASurplusReleases(t *testing.T) {
 	}{
 		{"after a load", 50 << 20, usage{occupied: 90 << 20}, true},
 		{"buffers were dropped after the release", 50 << 20, usage{occupied: 30 << 20, free: 20 << 20}, true},
-		{"small requests", 50 << 20, usage{occupied: 90 << 20, allocated: 10 << 20}, false},
-		{"a transfer with pooled buffers", 50 << 20, usage{occupied: 90 << 20, processorTime: time.Second}, false},
+		{"small requests", 50 << 20, usage{occupied: 90 << 20, allocated: 60 << 20}, false},
+		{"a transfer with pooled buffers", 50 << 20, usage{occupied: 90 << 20, processorTime: 6 * time.Second}, false},
 		{"the garbage of heartbeats", 5 << 20, usage{occupied: 9 << 20}, false},
 		{"little to gain in a large heap", 1000 << 20, usage{occupied: 1040 << 20}, false},
 	} {

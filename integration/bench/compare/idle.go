@@ -52,7 +52,7 @@ func (b idleAfterLoad) run(ctx context.Context, paths []string,
 		return err
 	}
 	w := tabwriter.NewWriter(os.Stdout, 0, 8, 2, ' ', 0)
-	fmt.Fprintln(w, "server\tMiB at start\tafter load\tafter 5 % of the pause\tafter the pause\tCPU in pause\tnext PUT")
+	fmt.Fprintln(w, "server\tMiB at start\tafter load\tafter a quarter of the pause\tafter the pause\tCPU in pause\tnext PUT")
 	for _, row := range rows {
 		fmt.Fprintln(w, row)
 	}
@@ -80,7 +80,7 @@ func (b idleAfterLoad) watch(ctx context.Context, s *store) (cells string, err e
 	if err != nil {
 		return "", err
 	}
-	for _, wait := range []time.Duration{0, b.pause / 20, b.pause - b.pause/20} {
+	for _, wait := range []time.Duration{0, b.pause / 4, b.pause - b.pause/4} {
 		if !ticks.Sleep(ctx, wait) {
 			return "", ctx.Err()
 		}
