@@ -24,7 +24,8 @@ const (
 )
 
 // leastSurplus is the number of bytes that are worth a release.
-const leastSurplus = 8 << 20
+// An idle store makes about 8 MiB of garbage between Go's periodic collections, which must not cause further releases.
+const leastSurplus = 16 << 20
 
 // usage is a sample of what the process uses.
 type usage struct {
