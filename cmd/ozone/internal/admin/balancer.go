@@ -46,7 +46,7 @@ metadata server becomes leader.
 					return printPlan(ctx, c, &ompb.Plan{Balancer: b}, s.Out)
 				}
 				err := c.StartBalancer(ctx, fraction, maxBytes)
-				return s.Done(err, "Container Balancer started successfully.\n")
+				return s.PrintIfOK(err, "Container Balancer started successfully.\n")
 			})
 		},
 	}
@@ -67,7 +67,7 @@ itself when a disk is added or nearly full, or after a metadata server was elect
 
   ozone admin containerbalancer stop`,
 		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {
-			return s.Done(c.StopBalancer(ctx), "Container Balancer stopped.\n")
+			return s.PrintIfOK(c.StopBalancer(ctx), "Container Balancer stopped.\n")
 		}),
 	}
 }

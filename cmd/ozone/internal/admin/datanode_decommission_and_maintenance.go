@@ -101,12 +101,12 @@ func runNodeChange(ctx context.Context, o nodeChange, names []string, now time.T
 	}
 	// The end of a maintenance would put decommissioned datanodes back into service.
 	if o.state == opEnteringMaintenance {
-		if chosen, err = withoutRetired(chosen); err != nil {
+		if chosen, err = withoutDecommissioned(chosen); err != nil {
 			return err
 		}
 	}
 	if o.state != opInService && !o.force {
-		if err := enoughRemain(ctx, all, chosen, c); err != nil {
+		if err := checkEnoughRemain(ctx, all, chosen, c); err != nil {
 			return err
 		}
 	}
@@ -131,9 +131,9 @@ func runNodeChange(ctx context.Context, o nodeChange, names []string, now time.T
 	return nil
 }
 
-// withoutRetired leaves decommissioned datanodes out of a maintenance, whose end would put them back into service. It
-// fails if a decommissioning is still under way, or if no datanode remains.
-func withoutRetired(chosen []client.NodeInfo) (rest []client.NodeInfo, _ error) {
+// withoutDecommissioned leaves decommissioned datanodes out of a maintenance. Its end would put them back into
+// service. It fails if a decommissioning is still under way, or if no datanode remains.
+func withoutDecommissioned(chosen []client.NodeInfo) (rest []client.NodeInfo, _ error) {
 	wouldCancel := func(n client.NodeInfo) error {
 		return ozerr.New(ozerr.InvalidArgument, "a maintenance would cancel the decommissioning of %s (%s): "+
 			`name only other datanodes, or run "ozone admin datanode recommission" first`, n.Host, n.ID)
@@ -177,8 +177,8 @@ func findNodes(all []client.NodeInfo, names []string, wholeHosts bool) ([]client
 	return out, nil
 }
 
-// remaining returns the number of living datanodes in service, without the chosen ones.
-func remaining(all, chosen []client.NodeInfo) (remain int) {
+// countInService returns the number of living datanodes in service, without the chosen ones.
+func countInService(all, chosen []client.NodeInfo) (remain int) {
 	for _, n := range all {
 		leaves := slices.ContainsFunc(chosen, func(x client.NodeInfo) bool { return x.ID == n.ID })
 		serves := n.OpState == opInService && n.Health != "DEAD"
@@ -189,10 +189,10 @@ func remaining(all, chosen []client.NodeInfo) (remain int) {
 	return remain
 }
 
-// enoughRemain returns an error if too few datanodes would remain in service for the
+// checkEnoughRemain returns an error if too few datanodes would remain in service for the
 // replicas of a container.
-func enoughRemain(ctx context.Context, all, chosen []client.NodeInfo, c cli.Cluster) error {
-	remain := remaining(all, chosen)
+func checkEnoughRemain(ctx context.Context, all, chosen []client.NodeInfo, c cli.Cluster) error {
+	remain := countInService(all, chosen)
 	need := 1
 	err := containers(ctx, c).Each(func(info *ompb.ContainerInfo) error {
 		if info.Replication != client.Three {

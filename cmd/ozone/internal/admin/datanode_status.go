@@ -46,7 +46,7 @@ func runDecommissionStatus(ctx context.Context, c cli.Cluster, out io.Writer) er
 	if err != nil {
 		return err
 	}
-	inService := remaining(all, nil) // the number of living datanodes in service
+	inService := countInService(all, nil)
 	leaving := slices.DeleteFunc(all, func(n client.NodeInfo) bool { return n.OpState != opDecommissioning })
 	containersOn := map[string][]*ompb.ContainerInfo{}
 	err = containers(ctx, c).Each(func(info *ompb.ContainerInfo) error {

@@ -20,7 +20,7 @@ that you want plain HTTP. It holds until a gateway starts with a certificate aga
   ozone admin forget-https`,
 		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {
 			err := iam.NewDirectory(c, time.Now).ExpectHTTPS(ctx, false)
-			return s.Done(err, "The store does not expect HTTPS any more.\n")
+			return s.PrintIfOK(err, "The store does not expect HTTPS any more.\n")
 		}),
 	}
 }

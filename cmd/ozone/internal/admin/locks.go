@@ -91,7 +91,7 @@ Older locks and those of other keys stay. Nothing is deleted. Disable the key fi
 				o.DryRun = false
 				_, err = releaseEverywhere(ctx, io.Discard, c, o)
 			}
-			return s.Done(err, "These versions are released.\n")
+			return s.PrintIfOK(err, "These versions are released.\n")
 		}),
 	}
 	f := cmd.Flags()
@@ -132,11 +132,11 @@ func releaseEverywhere(ctx context.Context, out io.Writer, c cli.Cluster,
 	for _, b := range buckets {
 		ref := client.S3Bucket(b.Name)
 		o.DeletedID = deletedID(b)
-		done, failed := c.ReleaseLocks(ctx, ref, o)
-		if errors.Is(failed, ozerr.PermissionDenied) { // the other buckets would refuse it too
-			return versions, failed
+		done, bucketErr := c.ReleaseLocks(ctx, ref, o)
+		if errors.Is(bucketErr, ozerr.PermissionDenied) { // the other buckets would refuse it too
+			return versions, bucketErr
 		}
-		err = cmp.Or(err, failed)
+		err = cmp.Or(err, bucketErr)
 		for _, n := range done.Counts {
 			fmt.Fprintf(out, "%s: %s (%s)", ref.Bucket, english.Plural(int(n.Versions), "version", ""),
 				humanize.IBytes(n.Bytes))

@@ -89,7 +89,7 @@ Clients follow the leader, but an S3 request may get a 503 meanwhile and must th
 				if node != "" {
 					to = " to " + node
 				}
-				return s.Done(c.TransferLeadership(ctx, node), "Transfer leadership successfully%s.\n", to)
+				return s.PrintIfOK(c.TransferLeadership(ctx, node), "Transfer leadership successfully%s.\n", to)
 			})
 		},
 	}
@@ -141,5 +141,5 @@ func runOMDecommission(ctx context.Context, s *cli.Session, node, host string, c
 			return err
 		}
 	}
-	return s.Done(c.RemoveOM(ctx, node), "Successfully decommissioned OM %s\n", node)
+	return s.PrintIfOK(c.RemoveOM(ctx, node), "Successfully decommissioned OM %s\n", node)
 }

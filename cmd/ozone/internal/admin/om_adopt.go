@@ -52,7 +52,7 @@ const startWait = 30 * time.Second
 func adoptOnceStarted(ctx context.Context, s *cli.Session, op *ompb.AdoptDatanodes) (*ompb.Adoption, error) {
 	began := time.Now()
 	for {
-		oms, err := everyOM(s)
+		oms, err := connectToOMs(s)
 		if err != nil {
 			return nil, err
 		}

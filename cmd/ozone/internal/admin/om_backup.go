@@ -28,7 +28,7 @@ objects' bytes are not in it: they are on the datanodes.
 
   ozone admin om backup /backups`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			oms, err := everyOM(s)
+			oms, err := connectToOMs(s)
 			if err != nil {
 				return err
 			}
@@ -37,8 +37,8 @@ objects' bytes are not in it: they are on the datanodes.
 	}
 }
 
-// everyOM connects to the configured oms, for requests that each of them answers.
-func everyOM(s *cli.Session) (*omclient.Client, error) {
+// connectToOMs connects to the configured oms, for requests that each of them answers.
+func connectToOMs(s *cli.Session) (*omclient.Client, error) {
 	addresses, key, err := s.OMs("")
 	if err != nil {
 		return nil, err
@@ -61,15 +61,15 @@ func backupOM(ctx context.Context, s *cli.Session, oms *omclient.Client, dir str
 	if !hasLeader {
 		fmt.Fprintln(s.Err, "Warning: no metadata server leads at the moment. The backup may lack the newest changes.")
 	}
-	var last error
+	var lastErr error
 	for _, om := range sources {
 		path, h, err := ombackup.Fetch(ctx, om, &ompb.GetBackup{AtLeast: minIndex}, dir, nil)
 		if err == nil {
 			return describeBackup(s, path, h)
 		}
-		last = err
+		lastErr = err
 	}
-	return ozerr.Wrap(ozerr.CodeOf(last), last, "back up the metadata")
+	return ozerr.Wrap(ozerr.CodeOf(lastErr), lastErr, "back up the metadata")
 }
 
 func describeBackup(s *cli.Session, path string, h ombackup.Header) error {

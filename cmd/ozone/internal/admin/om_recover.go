@@ -61,7 +61,7 @@ func recoverOM(ctx context.Context, s *cli.Session, dir string, yes bool) error 
 			"%s was removed from the group, so its metadata in %s is old: recover one of the other metadata servers, "+
 				"or restore the newest backup (ozone admin om restore)", at.ID, dir)
 	}
-	if err := refuseWithLeader(ctx, s, at.Cluster); err != nil {
+	if err := checkNoLeader(ctx, s, at.Cluster); err != nil {
 		return err
 	}
 	fmt.Fprintf(s.Out, `%s in %s has the metadata up to entry %d of term %d, written on %s.
@@ -80,10 +80,10 @@ are lost, although they were acknowledged. Never start the other servers with th
 	return nil
 }
 
-// refuseWithLeader returns an error if several oms are configured and have a leader. Then there is nothing to
+// checkNoLeader returns an error if several oms are configured and have a leader. Then there is nothing to
 // recover, and a recovery would create a second group. cluster is the id of the cluster, or "" if that is unknown.
-func refuseWithLeader(ctx context.Context, s *cli.Session, cluster string) error {
-	oms, err := everyOM(s)
+func checkNoLeader(ctx context.Context, s *cli.Session, cluster string) error {
+	oms, err := connectToOMs(s)
 	if err != nil {
 		return err
 	}

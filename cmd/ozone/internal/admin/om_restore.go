@@ -55,8 +55,8 @@ They keep all their blocks, also those that the backup does not know.
 	return cmd
 }
 
-// restoreOM makes the metadata directory "to" for the om with this id. from is a backup file, or a directory, of whose
-// backups the newest undamaged one is used.
+// restoreOM makes the metadata directory "to" for the om with this id. from is a backup file or a directory.
+// In a directory, it takes the newest undamaged backup.
 func restoreOM(ctx context.Context, s *cli.Session, from, to, id string) error {
 	path, h, skipped, err := ombackup.Find(from)
 	if err != nil {
@@ -65,7 +65,7 @@ func restoreOM(ctx context.Context, s *cli.Session, from, to, id string) error {
 	for _, damage := range skipped {
 		fmt.Fprintln(s.Err, "Warning: skipped", damage)
 	}
-	if err := refuseWithLeader(ctx, s, h.Cluster); err != nil {
+	if err := checkNoLeader(ctx, s, h.Cluster); err != nil {
 		return err
 	}
 	h, stream, err := ombackup.Open(path)

@@ -27,7 +27,7 @@ complete.
   ozone admin om status --wait     # before the start of a gateway of this version`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if wait {
-				oms, err := everyOM(s)
+				oms, err := connectToOMs(s)
 				if err != nil {
 					return err
 				}
@@ -47,7 +47,7 @@ complete.
 // upgradeCheck is the time between two questions to the oms.
 const upgradeCheck = 2 * time.Second
 
-// awaitUpgrade returns when an om responds and none of those that respond is older than this program.
+// awaitUpgrade waits until the running oms support all features of this program. At least one om must respond.
 func awaitUpgrade[S ombackup.Source](ctx context.Context, oms []S) error {
 	for {
 		current := 0

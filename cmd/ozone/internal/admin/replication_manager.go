@@ -21,7 +21,7 @@ leader starts it again.
 				if dryRun {
 					return printPlan(ctx, c, nil, s.Out)
 				}
-				return s.Done(c.RunReplication(ctx, start), "%s\n", confirmation)
+				return s.PrintIfOK(c.RunReplication(ctx, start), "%s\n", confirmation)
 			}),
 		}
 	}
@@ -36,7 +36,7 @@ leader starts it again.
 			if r.Running {
 				state = "Running"
 			}
-			return s.Done(err, "ReplicationManager is %s.\n", state)
+			return s.PrintIfOK(err, "ReplicationManager is %s.\n", state)
 		}),
 	}
 	start := newStartOrStop("start", "Start the replication manager", "Starting ReplicationManager...", true)

@@ -41,12 +41,13 @@ func (r *revocation) search(ctx context.Context, plan *compromise.Plan, withLock
 	buckets, err := presentAndDeletedBuckets(ctx, r.c)
 	for _, b := range buckets {
 		var locks []compromise.Finding
-		changes, failed := plan.InBucket(ctx, r.c.Client, b, deletedID(b), r.s.Verbose)
-		if failed == nil && withLocks {
-			locks, failed = r.locksIn(ctx, b)
+		changes, bucketErr := plan.InBucket(ctx, r.c.Client, b, deletedID(b), r.s.Verbose)
+		if bucketErr == nil && withLocks {
+			locks, bucketErr = r.locksIn(ctx, b)
 		}
-		if failed != nil {
-			err = errors.Join(err, fmt.Errorf("bucket %s was not searched, so repeat the command: %w", b.Name, failed))
+		if bucketErr != nil {
+			err = errors.Join(err,
+				fmt.Errorf("bucket %s was not searched, so repeat the command: %w", b.Name, bucketErr))
 		}
 		found = append(found, locks...) // first, because object lock cannot be turned off before the release
 		found = append(found, changes...)
@@ -67,9 +68,9 @@ func (r *revocation) locksIn(ctx context.Context, b client.Bucket) ([]compromise
 	return append(found, ofRoot...), err
 }
 
-// locksUntil returns a finding for each credential with which the thief has changed locks in a bucket. If end is the
-// time at which a new root password locked the thief out, it covers the credentials that ended then, and their changes
-// before that time. If end is zero, it covers all other credentials.
+// locksUntil returns a finding for each credential with which the thief has changed object locks in a bucket.
+// One call covers only the credentials that the thief lost at the time end, through a new root password.
+// A zero end selects all other credentials.
 func (r *revocation) locksUntil(ctx context.Context, b client.Bucket,
 	end time.Time) (found []compromise.Finding, _ error) {
 	period := " --since " + r.since.Format(time.RFC3339Nano)

@@ -43,24 +43,24 @@ func (o topologyOptions) run(ctx context.Context, c cli.Cluster, out io.Writer) 
 	if err != nil {
 		return err
 	}
-	group := func(n client.NodeInfo) string { return "State = " + n.Health }
+	headingOf := func(n client.NodeInfo) string { return "State = " + n.Health }
 	if o.byRack {
-		group = func(n client.NodeInfo) string { return "Location: " + rackOf(n) }
+		headingOf = func(n client.NodeInfo) string { return "Location: " + rackOf(n) }
 	}
 	slices.SortFunc(nodes, func(a, b client.NodeInfo) int {
-		return cmp.Or(cmp.Compare(group(a), group(b)), cmp.Compare(rackOf(a), rackOf(b)), cmp.Compare(a.Host, b.Host),
-			cmp.Compare(a.ID, b.ID))
+		return cmp.Or(cmp.Compare(headingOf(a), headingOf(b)), cmp.Compare(rackOf(a), rackOf(b)),
+			cmp.Compare(a.Host, b.Host), cmp.Compare(a.ID, b.ID))
 	})
-	last := ""
+	previousHeading := ""
 	return printNodes(out, o.asJSON, nodes, func(n client.NodeInfo) string {
 		words := []string{fmt.Sprintf(" %s(%s)", hostOf(n.Address), n.Host), n.OpState}
 		if !o.byRack {
 			words = append(words, rackOf(n))
 		}
 		text := strings.Join(words, "    ") + "\n"
-		if h := group(n); h != last {
+		if h := headingOf(n); h != previousHeading {
 			text = h + "\n" + text
-			last = h
+			previousHeading = h
 		}
 		return text
 	})

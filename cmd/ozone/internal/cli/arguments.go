@@ -37,14 +37,14 @@ func asInUsage(cmd *cobra.Command, args []string) error {
 		flag := a[1]
 		isRequired := a[2] == "<"
 		name := a[3]
-		anyNumber := a[4] != ""
+		isRepeatable := a[4] != ""
 		switch {
 		case flag != "": // as in "--user <name>"; its value is not among args
 			value := cmd.Flags().Lookup(strings.Trim(flag, "- ")).Value.String()
 			if value == "" {
 				return Usagef("missing option %s", strings.TrimSpace(flag))
 			}
-		case len(args) > 0 && anyNumber:
+		case len(args) > 0 && isRepeatable:
 			return nil
 		case len(args) > 0:
 			args = args[1:]

@@ -107,8 +107,8 @@ func (s *Session) withRunningStore(c *conf.Config, store discovery.Store) (*conf
 // machine, or else "". host is as in StoreConfig.
 func (s *Session) RunningS3(host string) string { return ForPeople(s.runningStore(host).S3) }
 
-// runningStore returns what the store that a command calls has announced about itself, or the zero value if that store
-// does not run on this machine. host is the om in the command's URI, or "".
+// runningStore finds the command's store among those that run on this machine, and returns its announcement.
+// For any other store, it returns the zero value. host is the om in the command's URI, or "".
 func (s *Session) runningStore(host string) discovery.Store {
 	quiet := *s
 	quiet.Err = io.Discard   // the command has already said which store it uses

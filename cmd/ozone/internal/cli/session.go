@@ -85,8 +85,8 @@ func (s *Session) Printf(format string, args ...any) error {
 	return err
 }
 
-// Done reports the result of a change: it returns err if the change has failed, and otherwise prints the message.
-func (s *Session) Done(err error, format string, args ...any) error {
+// PrintIfOK prints the message if err is nil, and otherwise returns err.
+func (s *Session) PrintIfOK(err error, format string, args ...any) error {
 	if err != nil {
 		return err
 	}

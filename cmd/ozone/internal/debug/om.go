@@ -91,16 +91,16 @@ func dump(db *table.DB, t omTable, s *cli.Session) error {
 	view := db.View()
 	write := jsonLines(s.Out)
 	defer view.Discard()
-	var failed error
+	var printErr error
 	t.scan(view, func(key []byte, m proto.Message) bool {
 		var row []byte
-		if row, failed = protojson.Marshal(m); failed == nil {
-			failed = write.Encode(struct {
+		if row, printErr = protojson.Marshal(m); printErr == nil {
+			printErr = write.Encode(struct {
 				Key string          `json:"key"`
 				Row json.RawMessage `json:"row"`
 			}{readable(key), row})
 		}
-		return failed == nil
+		return printErr == nil
 	})
-	return errors.Join(failed, view.Err())
+	return errors.Join(printErr, view.Err())
 }

@@ -146,8 +146,8 @@ func (f *files) list(ctx context.Context, p location, do func(file) error) error
 }
 
 // listNamed calls do for each entry of the folder p: for the volumes of the root, the buckets of a volume, or the files
-// and subfolders in a bucket. It calls skip instead for an entry whose name in the folder would be empty.
-func (f *files) listNamed(ctx context.Context, p location, skip func(), do func(file) error) error {
+// and subfolders in a bucket. It calls onUnnamed instead for an entry whose name in the folder would be empty.
+func (f *files) listNamed(ctx context.Context, p location, onUnnamed func(), do func(file) error) error {
 	switch {
 	case p.Volume == "":
 		return cli.Volumes(ctx, f.store, "").Each(func(v client.Volume) error {
@@ -172,7 +172,7 @@ func (f *files) listNamed(ctx context.Context, p location, skip func(), do func(
 		// Two kinds of entries have an empty name, so that no path can reach them: an object "dir/" with content, and
 		// the folder before the slash of a key such as "/a".
 		case name == prefix, inside.Key == p.Key:
-			skip()
+			onUnnamed()
 			return nil
 		case o == nil: // a common prefix, which is a subfolder
 			return do(file{location: inside, folder: true})
@@ -247,12 +247,12 @@ func (f *files) expand(ctx context.Context, arg string) ([]file, error) {
 	var matches []file
 	// The listing skips entries with an empty name, such as an object "dir/" with content. That is an error only if the
 	// pattern matches the empty name, as * does.
-	skip := func() {
+	onUnnamed := func() {
 		if isMeant, _ := path.Match(p.base(), ""); isMeant {
 			f.reportFailure(pathError(p.parent(), errNoFileName))
 		}
 	}
-	err = f.listNamed(ctx, p.parent(), skip, func(entry file) error {
+	err = f.listNamed(ctx, p.parent(), onUnnamed, func(entry file) error {
 		ok, err := path.Match(p.base(), entry.base())
 		if ok {
 			matches = append(matches, entry)

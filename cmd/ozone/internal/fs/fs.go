@@ -47,8 +47,10 @@ type verb struct {
 // flags are the flags of a command line, without their dash.
 type flags []string
 
-func (given flags) has(names ...string) bool {
-	return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(given, name) })
+func (given flags) has(name string) bool { return slices.Contains(given, name) }
+
+func (given flags) hasAny(names ...string) bool {
+	return slices.ContainsFunc(names, given.has)
 }
 
 // verbs returns all verbs. The columns are: the names, the usage, the description, the accepted flags, the least and
@@ -86,8 +88,8 @@ func verbs() []verb {
 	}
 }
 
-// instead returns what to use in place of a verb, or a verb with a flag, that does not exist here.
-func instead(name string) string {
+// adviceFor returns what to use in place of a verb, or a verb with a flag, that does not exist here.
+func adviceFor(name string) string {
 	switch name {
 	case "chmod", "chown", "chgrp", "getfacl", "setfacl", "setfattr", "getfattr":
 		return `access is controlled by policies: "ozone mc anonymous"`
@@ -186,7 +188,7 @@ func findVerb(name string) *verb {
 func run(ctx context.Context, s *cli.Session, name string, args []string) error {
 	v := findVerb(name)
 	if v == nil {
-		if advice := instead(name); advice != "" {
+		if advice := adviceFor(name); advice != "" {
 			return ozerr.New(ozerr.NotSupported, "ozone fs -%s: %s", name, advice)
 		}
 		return cli.Usagef("-%s: Unknown command", name)
@@ -199,7 +201,7 @@ func run(ctx context.Context, s *cli.Session, name string, args []string) error 
 			break
 		}
 		if !slices.Contains(strings.Fields(v.flags), flag) {
-			if advice := instead(name + " -" + flag); advice != "" {
+			if advice := adviceFor(name + " -" + flag); advice != "" {
 				return ozerr.New(ozerr.NotSupported, "ozone fs -%s -%s: %s", name, flag, advice)
 			}
 			return cli.Usagef("-%s: Illegal option -%s\nUsage: ozone fs -%s %s", name, flag, name, v.usage)

@@ -44,7 +44,7 @@ func (f *files) listFolder(ctx context.Context, folder file, given flags) error 
 	if err != nil {
 		return asNotFound(folder.location, err)
 	}
-	if len(entries) > 0 && !given.has("R", "C") { // neither -R nor -C
+	if len(entries) > 0 && !given.hasAny("R", "C") {
 		if err := f.session.Printf("Found %d items\n", len(entries)); err != nil {
 			return err
 		}
@@ -92,7 +92,7 @@ func diskUsage(ctx context.Context, f *files, given flags, args []string) error 
 			stored += e.size * int64(e.replicas)
 			return nil
 		})
-		return f.session.Done(err, "%s  %s  %s\n", given.bytesOf(size), given.bytesOf(stored), entry.location)
+		return f.session.PrintIfOK(err, "%s  %s  %s\n", given.bytesOf(size), given.bytesOf(stored), entry.location)
 	}
 	return f.each(ctx, args, func(found file) error {
 		if !found.folder || given.has("s") {
@@ -118,7 +118,8 @@ func count(ctx context.Context, f *files, given flags, args []string) error {
 			}
 			return nil
 		})
-		return f.session.Done(err, "%12d %12d %18s %s\n", folderCount, fileCount, given.bytesOf(size), found.location)
+		return f.session.PrintIfOK(err, "%12d %12d %18s %s\n",
+			folderCount, fileCount, given.bytesOf(size), found.location)
 	})
 }
 

@@ -71,7 +71,7 @@ func (f *files) remove(ctx context.Context, entry file, given flags) error {
 	case entry.Key == "":
 		return fmt.Errorf(`%s is a bucket; use "ozone sh bucket delete -r %s/%s"`,
 			entry.location, entry.Volume, entry.Bucket)
-	case entry.folder && !given.has("r", "R"):
+	case entry.folder && !given.hasAny("r", "R"):
 		return pathError(entry.location, errFolder)
 	}
 	names, _, err := f.keysOf(ctx, entry)

@@ -33,7 +33,7 @@ func onBucket(do func(context.Context, *files, location, []string) error) func(c
 func createSnapshot(ctx context.Context, f *files, p location, names []string) error {
 	name := strings.Join(names, "")
 	made, err := f.store.CreateSnapshot(ctx, p.BucketRef(), name, client.PointInTime{})
-	return f.session.Done(err, "Created snapshot %s\n", p.child(snapshotpath.Root+made.Name))
+	return f.session.PrintIfOK(err, "Created snapshot %s\n", p.child(snapshotpath.Root+made.Name))
 }
 
 func renameSnapshot(ctx context.Context, f *files, p location, names []string) error {

@@ -93,7 +93,7 @@ func newRootCommand(s *cli.Session) *cobra.Command {
 		newServerCommand(s, "datanode", "Run a datanode"),
 		newServerCommand(s, "s3g", "Run the S3 gateway"))
 	add(groupOther, freon.NewCommand(s), newVersionCommand(s), newCompletionCommand(), newManCommand())
-	cli.AddUnsupported(root, instead())
+	cli.AddUnsupported(root, adviceForCommands())
 	s.DefineArguments(root)
 	return root
 }
@@ -101,7 +101,7 @@ func newRootCommand(s *cli.Session) *cobra.Command {
 // flagError says what to use instead of flags of Ozone that do not exist here.
 func flagError(cmd *cobra.Command, err error) error {
 	if missing, ok := errors.AsType[*pflag.NotExistError](err); ok {
-		if use := insteadOfFlags()[missing.GetSpecifiedName()]; use != "" {
+		if use := adviceForFlags()[missing.GetSpecifiedName()]; use != "" {
 			flag := "--" + missing.GetSpecifiedName()
 			if missing.GetSpecifiedShortnames() != "" { // the user has typed a short flag, such as -k
 				flag = "-" + missing.GetSpecifiedName()

@@ -1,7 +1,7 @@
 package root
 
-// instead lists commands of Ozone that do not exist here, with what to use instead.
-func instead() map[string]string {
+// adviceForCommands lists commands of Ozone that do not exist here, with what to use instead.
+func adviceForCommands() map[string]string {
 	advice := map[string]string{
 		"scm":         `the metadata server has the duties of SCM; start it with "ozone om"`,
 		"recon":       `the gateway has a web console at its S3 address; in a terminal use "ozone admin status"`,
@@ -76,8 +76,8 @@ func instead() map[string]string {
 	return advice
 }
 
-// insteadOfFlags lists flags of Ozone that do not exist here, with what to use instead.
-func insteadOfFlags() map[string]string {
+// adviceForFlags lists flags of Ozone that do not exist here, with what to use instead.
+func adviceForFlags() map[string]string {
 	encrypt := `create the bucket without it, then use "ozone mc encrypt set"`
 	return map[string]string{
 		"bucketkey":       encrypt,

@@ -61,11 +61,12 @@ func NewReplicateCommand(s *cli.Session) *cobra.Command {
 			}),
 		onTargets("resync <bucket> [<url>]", "Download all copies to compare them, and send what a target lacks",
 			func(ctx context.Context, c cli.Cluster, t client.Target) error {
-				return s.Done(c.ResyncTarget(ctx, t.Source, t.ID), "The resync to %s/%s has begun.\n", t.URL, t.Bucket)
+				return s.PrintIfOK(c.ResyncTarget(ctx, t.Source, t.ID),
+					"The resync to %s/%s has begun.\n", t.URL, t.Bucket)
 			}),
 		onTargets("rm <bucket> <url>", "Remove a target with its rules, and drop what has not been sent",
 			func(ctx context.Context, c cli.Cluster, t client.Target) error {
-				return s.Done(replication.Remove(ctx, c, t), "%s/%s is no longer a target.\n", t.URL, t.Bucket)
+				return s.PrintIfOK(replication.Remove(ctx, c, t), "%s/%s is no longer a target.\n", t.URL, t.Bucket)
 			}))
 }
 
@@ -96,7 +97,7 @@ OZONE_TARGET_SECRET_KEY.
 			if err == nil && !noRule {
 				err = replication.AddRule(ctx, c, t, o)
 			}
-			return s.Done(err, "%s/%s is the target %s. It %s.\n", t.URL, t.Bucket, replication.ARN(t),
+			return s.PrintIfOK(err, "%s/%s is the target %s. It %s.\n", t.URL, t.Bucket, replication.ARN(t),
 				replication.Gets(t))
 		}),
 	}

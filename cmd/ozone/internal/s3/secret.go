@@ -76,7 +76,7 @@ it from the first line of standard input, which keeps it out of process listings
 				return err
 			}
 			printSecret(s.Out, name, secret, export)
-			return nameOtherKeys(ctx, s, c, name)
+			return warnOfOtherKeys(ctx, s, c, name)
 		}),
 	}
 	userFlag(cmd, &user)
@@ -102,10 +102,10 @@ and its objects remain. So do the access keys that the user has created, which t
 					return err
 				}
 			}
-			if err := s.Done(c.RevokeSecret(ctx, name), "S3 secret revoked.\n"); err != nil {
+			if err := s.PrintIfOK(c.RevokeSecret(ctx, name), "S3 secret revoked.\n"); err != nil {
 				return err
 			}
-			return nameOtherKeys(ctx, s, c, name)
+			return warnOfOtherKeys(ctx, s, c, name)
 		}),
 	}
 	userFlag(cmd, &user)
@@ -113,8 +113,8 @@ and its objects remain. So do the access keys that the user has created, which t
 	return cmd
 }
 
-// nameOtherKeys warns if a user has access keys besides its name. A thief of the secret may have created them.
-func nameOtherKeys(ctx context.Context, s *cli.Session, c cli.Cluster, name string) error {
+// warnOfOtherKeys warns if a user has access keys besides its name. A thief of the secret may have created them.
+func warnOfOtherKeys(ctx context.Context, s *cli.Session, c cli.Cluster, name string) error {
 	all, err := c.IAM(ctx, 0) // the changes since version 0 are all documents
 	for _, d := range all.Documents {
 		if d.Name != "user/"+name || len(d.Keys) == 0 {

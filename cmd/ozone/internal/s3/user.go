@@ -97,7 +97,7 @@ func newUserSetCommand(s *cli.Session) *cobra.Command {
 func changeUser(ctx context.Context, s *cli.Session, change client.UserChange, verb string) error {
 	return s.WithCluster(ctx, "", func(ctx context.Context, c cli.Cluster) error {
 		_, err := c.SetUser(ctx, change)
-		return s.Done(err, "User %s is %s\n", change.Name, verb)
+		return s.PrintIfOK(err, "User %s is %s\n", change.Name, verb)
 	})
 }
 
@@ -117,7 +117,7 @@ owns them again.
 				}
 			}
 			return s.WithCluster(cmd.Context(), "", func(ctx context.Context, c cli.Cluster) error {
-				return s.Done(c.DeleteUser(ctx, args[0]), "User %s is deleted\n", args[0])
+				return s.PrintIfOK(c.DeleteUser(ctx, args[0]), "User %s is deleted\n", args[0])
 			})
 		},
 	}
@@ -143,7 +143,7 @@ func newUserInfoCommand(s *cli.Session) *cobra.Command {
 				return cli.PrintJSON(s.Out, userJSONOf(u))
 			}
 			printUser(s.Out, u)
-			return nameOtherKeys(ctx, s, c, u.Name)
+			return warnOfOtherKeys(ctx, s, c, u.Name)
 		}),
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print a JSON object")

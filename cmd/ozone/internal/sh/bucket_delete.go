@@ -45,7 +45,7 @@ versions and its unfinished uploads.
 					return err
 				}
 			}
-			return s.Done(c.DeleteBucket(ctx, a.BucketRef(), ""), "Bucket %s is deleted\n", a.Bucket)
+			return s.PrintIfOK(c.DeleteBucket(ctx, a.BucketRef(), ""), "Bucket %s is deleted\n", a.Bucket)
 		}),
 	}
 	f := cmd.Flags()

@@ -29,7 +29,7 @@ undo is interrupted, run it again.
 // NewUndoCommand returns "ozone undo", which shows what has happened in a bucket and asks what to undo.
 func NewUndoCommand(s *cli.Session) *cobra.Command {
 	u := &undo{s: s, command: "ozone undo", asks: true}
-	cmd := u.define(&cobra.Command{
+	cmd := u.addFlagsAndAction(&cobra.Command{
 		Use:   "undo <bucket>[/<folder-or-object>]",
 		Short: "Show what was deleted or overwritten in a bucket, and bring it back",
 		Long: `Restore the objects that were deleted or overwritten in a scope and a period, after a preview.
@@ -48,7 +48,7 @@ Without --at, list who has changed what; a line of that list fills in the period
 
 func newBucketUndoCommand(s *cli.Session) *cobra.Command {
 	u := &undo{s: s, command: "ozone sh bucket undo"}
-	return u.define(&cobra.Command{
+	return u.addFlagsAndAction(&cobra.Command{
 		Use:   "undo <bucket-uri> --at <time>",
 		Short: "Bring back deleted and overwritten keys",
 		Long: `Restore the objects that were deleted or overwritten after a point in time. This is "ozone undo"
@@ -85,8 +85,8 @@ func (u *undo) needsConsent() bool { return u.asks && !u.yes }
 // bucketExists reports whether a bucket has the name now. Otherwise only deleted buckets can have it.
 func (u *undo) bucketExists() bool { return u.bucket.ID != 0 }
 
-// define gives cmd the flags and the action of an undo.
-func (u *undo) define(cmd *cobra.Command) *cobra.Command {
+// addFlagsAndAction gives cmd the flags and the action of an undo.
+func (u *undo) addFlagsAndAction(cmd *cobra.Command) *cobra.Command {
 	f := cmd.Flags()
 	pointInTimeFlag(f, "at", &u.options.At, "a point in `time` before the changes to undo")
 	pointInTimeFlag(f, "until", &u.options.Until, "the end of the period: changes after this `time` stay")

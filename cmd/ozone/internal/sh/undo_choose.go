@@ -221,8 +221,8 @@ func (u *undo) mentionEarlierChanges(ctx context.Context) error {
 	return err
 }
 
-// hint says what else could be undone, after an undo that has found nothing.
-func (u *undo) hint(ctx context.Context) error {
+// suggestOtherChanges says what else could be undone, after an undo that has found nothing.
+func (u *undo) suggestOtherChanges(ctx context.Context) error {
 	const shown = 3
 	ref := u.bucket.Ref()
 	if u.bucket.S3 { // the name in S3 also finds deleted buckets of other volumes

@@ -69,9 +69,9 @@ func (o *outcome) count(step *client.UndoStep, err error) {
 	}
 }
 
-// eachPage handles the settings of the bucket, and then calls f with each page of om's plan for the objects, in order.
-// With preview, no setting changes. An error is returned in the outcome.
-func (u *undo) eachPage(ctx context.Context, preview bool, f func(*outcome, []client.UndoStep) error) *outcome {
+// runPlan drives an undo or its preview. First it handles the bucket's settings; with preview, it changes none.
+// Then it fetches om's plan for the objects, and passes each page to f, in order. Any error is in the outcome.
+func (u *undo) runPlan(ctx context.Context, preview bool, f func(*outcome, []client.UndoStep) error) *outcome {
 	result := &outcome{preview: preview, undone: map[string]uint64{}}
 	if result.err = u.undoSettings(ctx, result); result.err != nil {
 		return result
@@ -106,7 +106,7 @@ func (u *undo) preview(ctx context.Context, limit int) *outcome {
 	listed := 0
 	now := time.Now()
 	const isPreview = true
-	result := u.eachPage(ctx, isPreview, func(o *outcome, steps []client.UndoStep) error {
+	result := u.runPlan(ctx, isPreview, func(o *outcome, steps []client.UndoStep) error {
 		for i := range steps {
 			step := &steps[i]
 			listed++
@@ -129,7 +129,7 @@ func (u *undo) restore(ctx context.Context) *outcome {
 	bar := cli.NewCounter(u.s.Err, -1, "undo "+u.bucket.Name)
 	defer bar.Close()
 	const isPreview = false
-	return u.eachPage(ctx, isPreview, func(o *outcome, steps []client.UndoStep) error {
+	return u.runPlan(ctx, isPreview, func(o *outcome, steps []client.UndoStep) error {
 		done, err := u.store.Restore(ctx, u.bucket.Ref(), steps, "")
 		// The command that reverses the undo needs the period and the author of the undo's own changes. A page without
 		// changes has zero values, so o keeps the first Before and the last After that are set.
@@ -175,10 +175,10 @@ func (u *undo) report(ctx context.Context, o *outcome) error {
 	u.printWarnings(o.warnings)
 	u.printNewerObjects(o.folders)
 	followsPreview := !o.preview && u.needsConsent() // the preview has mentioned the earlier changes already
-	// An undo that has found nothing suggests other changes. But with Taken it has found objects of a deleted bucket,
-	// and has left them out because their keys are in use.
+	// After an undo without a result, the user may have meant other changes. That is not so with the warning Taken:
+	// then the objects were found in a deleted bucket, but their keys are in use.
 	if !found && !o.warnings.Has(undowarning.Taken) {
-		o.err = u.hint(ctx)
+		o.err = u.suggestOtherChanges(ctx)
 	} else if o.err == nil && !followsPreview {
 		o.err = u.mentionEarlierChanges(ctx)
 	}

@@ -39,8 +39,9 @@ func (u *undo) findScope(ctx context.Context, a cli.URI, argument string) (err e
 		"check the name, or restore a backup if the undo window has passed", a.Bucket, a.Key)
 }
 
-// selectKeys sets Prefix and SingleKey in u.options: to the object with this name if the bucket or its history has one,
-// and otherwise to the folder with this name. It reports whether either exists. "" selects the whole bucket.
+// selectKeys limits the undo to an object or a folder, and reports whether the bucket or its history has it.
+// The name "notes" selects the object notes if there is one, and otherwise the folder notes/. "" selects the whole
+// bucket. The selection goes into u.options.Prefix and u.options.SingleKey.
 func (u *undo) selectKeys(ctx context.Context, name string) (found bool, err error) {
 	if name == "" {
 		return true, nil

@@ -22,7 +22,7 @@ func (u *undo) checkUser(ctx context.Context) error {
 	}
 	for _, search := range []func(context.Context) (bool, error){u.isInIAM, u.hasChangedSettings, u.hasChangedObjects} {
 		if found, err := search(ctx); found || err != nil {
-			return err
+			return err // nil if the user is found
 		}
 	}
 	return ozerr.New(ozerr.UserNotFound, "there is no user %q, and bucket %s has no changes under that name: "+

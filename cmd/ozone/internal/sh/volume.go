@@ -130,7 +130,7 @@ func newVolumeDeleteCommand(s *cli.Session) *cobra.Command {
 					return err
 				}
 			}
-			return s.Done(c.DeleteVolume(ctx, a.Volume), "Volume %s is deleted\n", a.Volume)
+			return s.PrintIfOK(c.DeleteVolume(ctx, a.Volume), "Volume %s is deleted\n", a.Volume)
 		}),
 	}
 	f := cmd.Flags()

@@ -44,8 +44,8 @@ func changedSinceNote(changedSince bool) string {
 	return ""
 }
 
-// about puts a subject in front of the texts of findings.
-func about(subject string, findings []Finding) []Finding {
+// withSubject puts a subject in front of the texts of findings.
+func withSubject(subject string, findings []Finding) []Finding {
 	for i := range findings {
 		findings[i].Text = subject + ": " + findings[i].Text
 	}

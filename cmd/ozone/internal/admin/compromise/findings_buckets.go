@@ -27,10 +27,10 @@ type bucketSearch struct {
 	everyVersion bool
 	ignoresACLs  bool
 
-	found, acls, tags        []Finding
-	last                     []Finding // their commands must run after all others
-	aclCount, tagCount, past int       // numbers of versions
-	hasWrites, mayBePublic   bool
+	found, acls, tags             []Finding
+	runLast                       []Finding // their commands must run after all others
+	aclCount, tagCount, pastCount int       // numbers of versions
+	hasWrites, mayBePublic        bool
 }
 
 // InBucket returns the thief's changes of a bucket that are still in effect. deletedID is 0 for a present bucket. Many
@@ -48,7 +48,7 @@ func (p *Plan) InBucket(ctx context.Context, c *client.Client, b client.Bucket, 
 		return []Finding{toCheck("deleted bucket %s: an undelete brings back the key's settings, ACLs or tags, "+
 			"which may make objects public; see docs/guides/ransomware.md", b.Name)}, err
 	}
-	return about("bucket "+b.Name, found), err
+	return withSubject("bucket "+b.Name, found), err
 }
 
 // suspectWriters returns the user names under which the thief may have written objects. om needs them besides the
@@ -85,7 +85,7 @@ func (s *bucketSearch) addPage(page *ompb.Openings) {
 	for _, v := range page.Versions {
 		s.addVersion(v)
 	}
-	s.past += int(page.PastVersions)
+	s.pastCount += int(page.PastVersions)
 	s.hasWrites = s.hasWrites || page.HasWrites
 	s.mayBePublic = s.mayBePublic || page.HasPublicAcl
 }
@@ -114,7 +114,7 @@ func (s *bucketSearch) addSetting(open *ompb.OpenSetting) {
 	case before.GetVersioning() == "" && open.Present.GetProperty().GetVersioning() == "Suspended":
 		s.found = append(s.found, toCheck("%s; it cannot be turned off entirely", f.Text))
 	case suspendsVersioning, isAccessBlock, turnsACLsOff:
-		s.last = append(s.last, f)
+		s.runLast = append(s.runLast, f)
 	default:
 		s.found = append(s.found, f)
 	}
@@ -139,7 +139,7 @@ func settingText(value *ompb.Setting) string {
 }
 
 // addVersion adds the findings for an upload that the thief has begun, or a version with the thief's ACL or tags.
-// All such versions are counted, but appendFew keeps the findings of only the first few, unless all were asked for.
+// All such versions are counted, but only the first few get a finding, unless all were asked for.
 func (s *bucketSearch) addVersion(v *ompb.OpenVersion) {
 	if v.UploadId != "" {
 		s.found = append(s.found, finding(v.Key+" has an unfinished upload with grants, tags or locks",
@@ -153,18 +153,18 @@ func (s *bucketSearch) addVersion(v *ompb.OpenVersion) {
 			earlier = []string{"acl", "private"}
 		}
 		text := fmt.Sprintf("%s grants %s instead of %s", v.Key, grantsIn(v.Acl.Present), grantsIn(v.Acl.Earlier))
-		s.acls = s.appendFew(s.acls, finding(text+changedSinceNote(v.Acl.ChangedSince),
+		s.acls = s.appendUpToLimit(s.acls, finding(text+changedSinceNote(v.Acl.ChangedSince),
 			s.aws("put-object-acl", append(earlier, "key", v.Key, "version-id", v.VersionId)...)))
 	}
 	if tags := v.TagSet; tags != nil {
 		s.tagCount++
 		text := fmt.Sprintf("%s has the tags %s instead of %s", v.Key, tags.Present, tags.Earlier)
-		s.tags = s.appendFew(s.tags, finding(text+changedSinceNote(tags.ChangedSince), s.aws("put-object-tagging",
+		s.tags = s.appendUpToLimit(s.tags, finding(text+changedSinceNote(tags.ChangedSince), s.aws("put-object-tagging",
 			"key", v.Key, "version-id", v.VersionId, "tagging", `{"TagSet":`+tags.Earlier+"}")))
 	}
 }
 
-func (s *bucketSearch) appendFew(found []Finding, f Finding) []Finding {
+func (s *bucketSearch) appendUpToLimit(found []Finding, f Finding) []Finding {
 	if len(found) < fewVersions || s.everyVersion {
 		return append(found, f)
 	}
@@ -219,14 +219,14 @@ func (s *bucketSearch) tagFindings() []Finding {
 
 // result returns the findings in the order in which their commands must run.
 func (s *bucketSearch) result() []Finding {
-	found := slices.Concat(s.found, s.aclFindings(), s.tagFindings(), s.last)
+	found := slices.Concat(s.found, s.aclFindings(), s.tagFindings(), s.runLast)
 	if s.hasWrites && s.mayBePublic {
 		found = append(found, toCheck("the key may have written here, and a policy or an ACL may let strangers read; "+
 			`"ozone undo" rolls the bucket back`))
 	}
-	if s.past > 0 {
+	if s.pastCount > 0 {
 		found = append(found, toCheck("an undo can bring back %s with the key's grants or tags, "+
-			"so repeat this command after an undo", english.Plural(s.past, "version", "")))
+			"so repeat this command after an undo", english.Plural(s.pastCount, "version", "")))
 	}
 	return found
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 )
 
-// SignIns says what to do if the thief may still sign in under a name that the plan cannot disable. hasChanges says
-// that changes were found under the stolen name; without any, a name that IAM does not know is an error. lockedOut is
-// the flag --locked-out, by which the operator confirms that the thief can no longer sign in.
+// SignIns lists the ways in which the thief may still sign in after the plan, such as an unchanged root password.
+// It fails if the stolen name seems misspelt: IAM does not know it, and no changes were found under it (hasChanges).
+// With lockedOut (--locked-out), the operator confirms that the thief can no longer sign in.
 func (p *Plan) SignIns(hasChanges, lockedOut bool) (found []Finding, _ error) {
 	t := p.trace
 	add := func(subject, text string) { found = append(found, Finding{ToRevert, subject + ": " + text, nil}) }
@@ -62,14 +62,14 @@ func (p *Plan) InIAM() (found []Finding) {
 	for _, e := range p.entities {
 		delete(gone, e.id)
 		if h := t.entities[e.id]; h != nil {
-			changed[e.Kind] = append(changed[e.Kind], about(e.title(), p.findings(e, h))...)
+			changed[e.Kind] = append(changed[e.Kind], withSubject(e.title(), p.findings(e, h))...)
 		}
 	}
 	deleted := map[iam.Kind][]Finding{}
 	for _, id := range slices.Sorted(maps.Keys(gone)) {
 		// An entity without an original was created by the thief, and need not come back.
 		if h := gone[id]; h.deleted && h.original.id != "" {
-			deleted[h.original.Kind] = append(deleted[h.original.Kind], p.createAgain(h.original, h.changedSince))
+			deleted[h.original.Kind] = append(deleted[h.original.Kind], p.deletionFinding(h.original, h.changedSince))
 		}
 	}
 	// Groups are restored before the users who belong to them.
@@ -95,7 +95,7 @@ func (p *Plan) findings(e entity, h *history) (found []Finding) {
 	if h.created && !canBeDisabled {
 		// So the commands delete it. Detaching a policy would not be enough: it still gives rights if a token of single
 		// sign-on names it.
-		return []Finding{finding("created", append(e.deleteOldVersions(), e.aws("delete-KIND"))...)}
+		return []Finding{finding("created", append(e.versionDeletionCommands(), e.aws("delete-KIND"))...)}
 	}
 	present := e.items()
 	var renamed []Finding // comes last, because the other commands use the present name
@@ -113,7 +113,7 @@ func (p *Plan) findings(e entity, h *history) (found []Finding) {
 			verb = "removed"
 		}
 		text := strings.TrimSpace(verb+" "+i.kind+" "+i.name) + changedSinceNote(h.ledgers[i].ChangedSince)
-		switch commands := e.restore(i, earlier, present[i]); {
+		switch commands := e.restoreCommands(i, earlier, present[i]); {
 		case i.kind != nameItem:
 			found = append(found, finding(text, commands...))
 		case p.hasEntity(e.Kind, earlier):
@@ -129,10 +129,9 @@ func (p *Plan) hasEntity(kind iam.Kind, name string) bool {
 	return slices.ContainsFunc(p.entities, func(e entity) bool { return e.Kind == kind && e.Name == name })
 }
 
-// createAgain returns the finding for the entity e, which the thief has deleted, with the commands that create it again
-// if that is possible. A user comes back without credentials. changedSince says that somebody else has changed the
-// entity after the thief.
-func (p *Plan) createAgain(e entity, changedSince bool) Finding {
+// deletionFinding reports that the thief has deleted e. If possible, it adds the commands that create e again. A user
+// comes back without credentials. changedSince says that somebody else has changed e after the thief.
+func (p *Plan) deletionFinding(e entity, changedSince bool) Finding {
 	text := e.title() + ": deleted" + changedSinceNote(changedSince)
 	if p.hasEntity(e.Kind, e.Name) {
 		return finding(text + "; another one has the name now, but not its rights from policies and ACLs")
@@ -152,14 +151,14 @@ func (p *Plan) createAgain(e entity, changedSince bool) Finding {
 	created := entity{Identity: iam.Identity{Path: e.Path, Name: e.Name, Trust: e.PermanentTrust()}, policy: e.policy}
 	earlier := e.items()
 	for _, i := range differing(created.items(), earlier) {
-		commands = append(commands, e.restore(i, earlier[i], "")...)
+		commands = append(commands, e.restoreCommands(i, earlier[i], "")...)
 	}
 	return finding(text, commands...)
 }
 
-// restore returns the commands that give an item its earlier value, or nil if there are none. No command enables a
-// user or an access key, because the thief may know the secret.
-func (e entity) restore(i item, earlier, present string) []string {
+// restoreCommands returns the commands that give an item its earlier value, or nil if there are none.
+// No command enables a user or an access key, because the thief may know the secret.
+func (e entity) restoreCommands(i item, earlier, present string) []string {
 	var words []string
 	if earlier == "" { // the thief has added the item
 		words = removingOperation(i)
@@ -170,7 +169,7 @@ func (e entity) restore(i item, earlier, present string) []string {
 	case words != nil:
 		return []string{e.aws(words[0], words[1:]...)}
 	case i.kind == contentItem && earlier != "":
-		return e.restoreContent(earlier)
+		return e.restoreContentCommands(earlier)
 	case i.kind == keyItem && present != "": // the key is active; "store" stands for the operator's alias in mc
 		return []string{"ozone mc admin user svcacct disable -- store " + cli.ShellWord(i.name)}
 	case i.kind == enabledItem && earlier == "": // the thief has enabled the entity
@@ -213,8 +212,8 @@ func removingOperation(i item) []string {
 	return byKind[i.kind]
 }
 
-// restoreContent returns the commands that give a managed policy an earlier document.
-func (e entity) restoreContent(document string) []string {
+// restoreContentCommands returns the commands that give a managed policy an earlier document.
+func (e entity) restoreContentCommands(document string) []string {
 	for _, v := range e.policy.Versions {
 		if v.Document == document {
 			return []string{e.aws("set-default-policy-version", "version-id", fmt.Sprint("v", v.Number))}
@@ -222,14 +221,14 @@ func (e entity) restoreContent(document string) []string {
 	}
 	create := e.aws("create-policy-version --set-as-default", "policy-document", document)
 	// A policy can have only five versions. To be sure that the new one fits, one old version is deleted first, if
-	// there is any. deleteOldVersions only returns the commands.
-	if deletions := e.deleteOldVersions(); len(deletions) > 0 {
+	// there is any.
+	if deletions := e.versionDeletionCommands(); len(deletions) > 0 {
 		return []string{deletions[0], create}
 	}
 	return []string{create}
 }
 
-func (e entity) deleteOldVersions() (commands []string) {
+func (e entity) versionDeletionCommands() (commands []string) {
 	for _, v := range e.policy.Versions {
 		if v.Number != e.policy.Default {
 			commands = append(commands, e.aws("delete-policy-version", "version-id", fmt.Sprint("v", v.Number)))

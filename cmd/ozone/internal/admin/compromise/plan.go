@@ -175,6 +175,7 @@ func (p *Plan) deactivateExposedKeys(e *entity, isStolen bool) {
 
 // whyDisable returns the reason for disabling an entity, or "" if the entity stays as it is.
 // h is what the thief has done to the entity, and isStolen says that it is the user whom the operator has named.
+// In the reasons, "the key" is the stolen one.
 func (p *Plan) whyDisable(e entity, h *history, isStolen bool) string {
 	// The ledger has the trust policies that the thief has replaced. Earlier looks for one that differs from today's.
 	_, hasOtherTrust := h.ledgers[item{kind: trustItem}].Earlier(e.PermanentTrust())
@@ -220,9 +221,10 @@ func (e entity) content() []byte {
 	return encode(e.mark)
 }
 
-// endRoleSessions adds a step that ends the sessions of all roles, if the thief may have one. Disabling a role is not
-// enough: a session outlasts the trust that began it, and can begin sessions of other roles. began is the start of the
-// revocation, and ended is the stored mark with the time before which sessions are invalid.
+// endRoleSessions adds a step that ends the sessions of all roles, if the thief may have one.
+// Disabling a role is not enough: its sessions stay valid, and can assume other roles.
+// Gateways refuse all sessions from before ended.Time, so the step moves that time forward. began is the start of the
+// revocation.
 func (p *Plan) endRoleSessions(began time.Time, ended iam.Mark) {
 	// riskUntil is the last time at which the thief could gain a session: the last change of a role or a provider or,
 	// if a role itself was stolen, the start of the revocation. It is zero if there was no such time.
@@ -253,7 +255,7 @@ func encode(entity any) []byte {
 // CarryOut makes the changes. A document that om refuses does not keep the others from being stored: refused has a
 // sentence for each such document. The error is ozerr.PreconditionFailed if IAM has changed meanwhile, so that the rest
 // needs a new plan. After any other error, the remaining documents are still sent.
-func (p *Plan) CarryOut(ctx context.Context, c *client.Client) (refused []string, failed error) {
+func (p *Plan) CarryOut(ctx context.Context, c *client.Client) (refused []string, firstErr error) {
 	batches := slices.Collect(slices.Chunk(p.documents, documentsPerRequest))
 	for len(batches) > 0 {
 		batch := batches[0]
@@ -265,7 +267,7 @@ func (p *Plan) CarryOut(ctx context.Context, c *client.Client) (refused []string
 		case errors.Is(err, ozerr.PreconditionFailed):
 			return refused, err
 		case !errors.Is(err, ozerr.InvalidArgument): // only InvalidArgument means that om has refused a document
-			failed = cmp.Or(failed, err)
+			firstErr = cmp.Or(firstErr, err)
 		case len(batch) > 1: // om does not say which document it has refused
 			oneByOne := slices.Collect(slices.Chunk(batch, 1))
 			batches = slices.Concat(oneByOne, batches)
@@ -273,7 +275,7 @@ func (p *Plan) CarryOut(ctx context.Context, c *client.Client) (refused []string
 			refused = append(refused, fmt.Sprintf("%s cannot be disabled (%v)", parse(batch[0]).title(), err))
 		}
 	}
-	return refused, failed
+	return refused, firstErr
 }
 
 // Changes returns how many users, roles and other documents the plan changes.

@@ -16,9 +16,9 @@ type webAccess struct {
 	fromRoles    bool // sessions of roles could assume the stolen role
 }
 
-// addRole does nothing unless the stolen name is a role's, and d is the document of a role. If d is the stolen role,
-// its sessions become suspects. For any role, t.web notes whom it admits, so that addWebIdentities can tell whether web
-// identities could reach the stolen role, directly or through another one.
+// addRole traces a stolen role: if d is that role's document, the role's sessions become suspects.
+// A web identity may have reached the stolen role through another role. So t.web notes whom each role admits, and
+// addWebIdentities draws the conclusion.
 func (t *trace) addRole(d client.IAMDocument) {
 	if !strings.HasPrefix(t.stolenName, ompb.RolePrefix) || !strings.HasPrefix(d.Name, ompb.RolePrefix) {
 		return

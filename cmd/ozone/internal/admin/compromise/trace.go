@@ -83,9 +83,9 @@ func (t *trace) follow(ctx context.Context, c *client.Client, present []client.I
 	return c.VisitIAMHistory(ctx, t.since, t.visit)
 }
 
-// addRoot handles a stolen root password: if the stolen name is root's login name, all changes by root become suspect,
-// whatever login name they used, because the operator may have changed the name together with the password. It also
-// finds out when the thief lost the password. mark is IAM's record of the root passwords.
+// addRoot traces a stolen root password. It does nothing unless the stolen name is root's login name.
+// Root's changes become suspect until the last gateway gets a new password. Their login name does not matter, because
+// the operator may have changed it too. mark is IAM's record of the root passwords.
 func (t *trace) addRoot(ctx context.Context, c *client.Client, mark iam.Mark) error {
 	gateways, err := c.RunningGateways(ctx)
 	t.isRoot = slices.ContainsFunc(gateways, func(g *ompb.AnnounceGateway) bool { return g.RootName == t.stolenName })
@@ -117,7 +117,6 @@ func (t *trace) addPerson(ctx context.Context, c *client.Client, present []clien
 		t.namesakes = iam.StateOf(present).PeopleNamed(t.stolenName)
 		return err
 	}
-	// The name contains a space, as only the names from identity providers do.
 	if t.person, err = iam.StateOf(present).FindPerson(recorded); t.person == nil {
 		return err
 	}
@@ -160,7 +159,7 @@ func (t *trace) addKeys(d client.IAMDocument) {
 	}
 	for _, k := range d.Keys {
 		if user == t.stolenName {
-			t.learn(k.ID, t.since.UnixNano())
+			t.noteKnownToThief(k.ID, t.since.UnixNano())
 		}
 		t.owners[k.ID] = user
 	}
@@ -174,7 +173,7 @@ func (t *trace) noteNewSecret(key string, by *ompb.Author, hostile bool) {
 	beforeLockout := t.rootEndedNs == 0 || by.DateNs < t.rootEndedNs
 	switch {
 	case hostile:
-		t.learn(key, by.DateNs)
+		t.noteKnownToThief(key, by.DateNs)
 	// Whoever has given the stolen name a secret may be the thief under another name, so the findings list that author.
 	case isOfStolenName && beforeLockout:
 		t.issuers = append(t.issuers, by)
@@ -184,8 +183,8 @@ func (t *trace) noteNewSecret(key string, by *ompb.Author, hostile bool) {
 	}
 }
 
-// visit adds the next change in the history of IAM to the trace. Whatever credentials a suspect gains by the change
-// become suspects too.
+// visit adds the next change in the history of IAM to the trace. Suspicion spreads: if a suspect creates an access key,
+// for example, that key becomes a suspect too.
 func (t *trace) visit(by *ompb.Author, change *ompb.IAMChange) {
 	hostile := t.suspects.Include(by)
 	name := change.After.GetName()
@@ -196,9 +195,9 @@ func (t *trace) visit(by *ompb.Author, change *ompb.IAMChange) {
 	case name == iam.ExportMark && hostile: // an export contains all secrets
 		t.exported = true
 		for key := range t.owners {
-			t.learn(key, by.DateNs)
+			t.noteKnownToThief(key, by.DateNs)
 		}
-	case name != "":
+	case name != "": // a document has changed, and not only a secret
 		h := t.noteChange(by, change, hostile)
 		isRepair := h.touched && !hostile // somebody else changes what the thief has changed
 		if isRepair && strings.HasPrefix(name, providerPrefix) {
@@ -222,8 +221,8 @@ func grantsSessions(name string) bool {
 	return strings.HasPrefix(name, ompb.RolePrefix) || strings.HasPrefix(name, providerPrefix)
 }
 
-// learn notes that the thief knows the secret of an access key from a time on.
-func (t *trace) learn(accessKey string, fromNs int64) {
+// noteKnownToThief notes that the thief knows the secret of an access key from a time on.
+func (t *trace) noteKnownToThief(accessKey string, fromNs int64) {
 	if t.known[accessKey] == nil {
 		t.known[accessKey] = &ompb.Suspect{AccessKey: accessKey, FromNs: fromNs}
 		t.suspects = append(t.suspects, t.known[accessKey])

@@ -48,7 +48,7 @@ func Healthcheck(ctx context.Context) int {
 	// The separate servers have their own health checks. Their name is the first or second word: "om" or "ozone om".
 	for _, arg := range mainArgs[:min(2, len(mainArgs))] {
 		if name := filepath.Base(arg); slices.Contains(servers, name) {
-			start([]string{name, "healthcheck"}) // replaces this process, and returns only if that fails
+			execProgram([]string{name, "healthcheck"}) // replaces this process, and returns only if that fails
 			return 1
 		}
 	}
@@ -113,8 +113,8 @@ func ready(ctx context.Context, url string) bool {
 	return curl.Main(ctx, []string{"--fail", "--insecure", url + "/minio/health/ready"}, io.Discard, io.Discard) == 0
 }
 
-// start replaces this process with the program.
-func start(command []string) int {
+// execProgram replaces this process with the program.
+func execProgram(command []string) int {
 	path, err := exec.LookPath(command[0])
 	if err == nil {
 		err = syscall.Exec(path, command, os.Environ())

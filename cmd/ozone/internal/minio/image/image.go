@@ -18,7 +18,7 @@ import (
 // Run runs the program with that name and returns its exit code. ok is false if there is no such program.
 func Run(name string, args []string) (code int, ok bool) {
 	if name == "entrypoint" {
-		return start(Command(args)), true
+		return execProgram(Command(args)), true
 	}
 	// These tools run before signals are caught, so that a signal simply kills them.
 	if code, ok := coreutils.Run(name, args); ok {

@@ -58,9 +58,9 @@ func (a *adminAPI) get(ctx context.Context, operation string, query url.Values, 
 	return json.Unmarshal(response, out)
 }
 
-// put sends in as JSON that is encrypted with the caller's secret key, as MinIO's admin API expects it. Unless out is
-// nil, it decrypts the response and decodes it into out.
-func (a *adminAPI) put(ctx context.Context, method, operation string, query url.Values, in, out any) error {
+// sendEncrypted sends in as JSON that is encrypted with the caller's secret key, as MinIO's admin API expects it.
+// Unless out is nil, it decrypts the response and decodes it into out.
+func (a *adminAPI) sendEncrypted(ctx context.Context, method, operation string, query url.Values, in, out any) error {
 	text, err := json.Marshal(in)
 	if err != nil {
 		return err

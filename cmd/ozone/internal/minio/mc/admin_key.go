@@ -81,7 +81,7 @@ func (s *session) newKeyAddCommand(name string) *cobra.Command {
 			var out struct {
 				Credentials struct{ AccessKey, SecretKey string }
 			}
-			if err := a.put(ctx, http.MethodPut, "add-service-account", nil, in, &out); err != nil {
+			if err := a.sendEncrypted(ctx, http.MethodPut, "add-service-account", nil, in, &out); err != nil {
 				return err
 			}
 			d := document{"accessKey": out.Credentials.AccessKey, "secretKey": out.Credentials.SecretKey,
@@ -160,6 +160,7 @@ func (s *session) newKeyStatusCommand(name, status string) *cobra.Command {
 }
 
 func (s *session) changeKey(ctx context.Context, a *adminAPI, accessKey string, changes document) error {
-	err := a.put(ctx, http.MethodPost, "update-service-account", url.Values{"accessKey": {accessKey}}, changes, nil)
+	err := a.sendEncrypted(ctx, http.MethodPost, "update-service-account",
+		url.Values{"accessKey": {accessKey}}, changes, nil)
 	return s.printIfOK(err, "Changed access key `%s` successfully.\n", accessKey)
 }

@@ -87,7 +87,7 @@ func (s *session) newAttachCommand(name string) *cobra.Command {
 	cmd := s.adminCommand(name+" ALIAS POLICY...", capital(name)+" policies",
 		func(ctx context.Context, a *adminAPI, args []string) error {
 			in := map[string]any{"policies": args, "user": user, "group": groupName}
-			err := a.put(ctx, http.MethodPost, "idp/builtin/policy/"+name, nil, in, &struct{}{})
+			err := a.sendEncrypted(ctx, http.MethodPost, "idp/builtin/policy/"+name, nil, in, &struct{}{})
 			return s.printIfOK(err, "%sed Policies: %v\n", capital(name), args)
 		})
 	cmd.Flags().StringVarP(&user, "user", "u", "", "`name` of the user")

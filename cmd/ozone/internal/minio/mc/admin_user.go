@@ -23,7 +23,7 @@ func (s *session) newUserCommand() *cobra.Command {
 				args = append(args, secretKey)
 			}
 			user := map[string]string{"secretKey": args[1], "status": "enabled"}
-			err := a.put(ctx, http.MethodPut, "add-user", url.Values{"accessKey": {args[0]}}, user, nil)
+			err := a.sendEncrypted(ctx, http.MethodPut, "add-user", url.Values{"accessKey": {args[0]}}, user, nil)
 			return s.printIfOK(err, "Added user `%s` successfully.\n", args[0])
 		})
 	remove := s.newDeleteCommand("remove ALIAS ACCESSKEY", "Delete a user", "remove-user", "accessKey",

@@ -78,7 +78,7 @@ func (s *session) newCopyCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			wanted, err := q.condition(time.Now())
+			wanted, err := q.matcher(time.Now())
 			switch {
 			case err != nil:
 				return err

@@ -67,9 +67,9 @@ func (t target) download(ctx context.Context, key string) (*download, error) {
 	return d, nil
 }
 
-// digestOf returns a hash function and the value that the whole content must have: a CRC, or else the ETag if that is
-// an MD5. It returns nil if there is neither. The checksums of multipart uploads that are computed from those of the
-// parts are not used, because an imported object can have other parts than its ETag says.
+// digestOf returns a hash function, and the digest that the whole content must have. It prefers a CRC, and otherwise
+// takes the ETag if that is an MD5. Without either, it returns nil.
+// It ignores composite checksums of multipart uploads: an imported object can have other parts than its ETag says.
 func digestOf(info minio.ObjectInfo) (hash.Hash, []byte) {
 	for algorithm, text := range map[minio.ChecksumType]string{
 		minio.ChecksumCRC64NVME: info.ChecksumCRC64NVME,

@@ -61,8 +61,8 @@ func timeAgo(now time.Time, age string) (time.Time, error) {
 	return now.Add(-d), nil
 }
 
-// condition returns a function that reports whether a file or an object meets the conditions.
-func (q *filter) condition(now time.Time) (func(name string, e entry) bool, error) {
+// matcher returns a function that reports whether a file or an object meets the conditions.
+func (q *filter) matcher(now time.Time) (func(name string, e entry) bool, error) {
 	before, olderErr := timeAgo(now, q.older)
 	after, newerErr := timeAgo(now, q.newer)
 	above, largerErr := humanize.ParseBytes(cmp.Or(q.larger, "0"))
@@ -112,7 +112,7 @@ func (s *session) newFindCommand() *cobra.Command {
 	var program string
 	cmd := command("find ALIAS[/BUCKET[/PREFIX]]...", "Print the paths of objects that meet all conditions",
 		func(ctx context.Context, args []string) error {
-			wanted, err := q.condition(time.Now())
+			wanted, err := q.matcher(time.Now())
 			if err != nil {
 				return err
 			}

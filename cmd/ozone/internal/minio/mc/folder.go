@@ -85,7 +85,7 @@ type skipped map[string]error
 func (s skipped) Error() string {
 	var lines []string
 	for _, name := range slices.Sorted(maps.Keys(s)) {
-		lines = append(lines, "skipped: "+name+"; "+message(s[name]))
+		lines = append(lines, "skipped: "+name+"; "+errorText(s[name]))
 	}
 	return strings.Join(lines, "\n")
 }
@@ -101,8 +101,8 @@ func (s skipped) cover(name string) bool {
 	return false
 }
 
-// unlessExcluded returns an error for the names that match none of the patterns.
-func (s skipped) unlessExcluded(patterns ...string) error {
+// asErrorExcept returns an error for the names that match none of the patterns.
+func (s skipped) asErrorExcept(patterns ...string) error {
 	excluded := wildcards(patterns...).MatchString
 	s = maps.Clone(s)
 	maps.DeleteFunc(s, func(name string, _ error) bool { return excluded(name) || excluded(name+"/") })

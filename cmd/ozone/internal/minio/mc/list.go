@@ -281,8 +281,8 @@ func (s *session) printUsage(ctx context.Context, t target, depth int, versions 
 		return errors.New("there is no folder or object with this name")
 	}
 	// With the highest byte at the end of each name, a/b sorts before a.
-	foldersFirst := func(a, b string) int { return strings.Compare(a+"\xff", b+"\xff") }
-	for _, name := range slices.SortedFunc(maps.Keys(folders), foldersFirst) {
+	subfoldersFirst := func(a, b string) int { return strings.Compare(a+"\xff", b+"\xff") }
+	for _, name := range slices.SortedFunc(maps.Keys(folders), subfoldersFirst) {
 		u := folders[name]
 		d := document{"prefix": name, "size": u.bytes, "objects": u.objects}
 		if err := s.print(d, "%s\t%s\t%s\n", size(u.bytes), english.Plural(int(u.objects), "object", ""),

@@ -36,7 +36,7 @@ func (s *session) lockCommand(use, short string, f func(context.Context, target,
 	return cmd
 }
 
-// changeEachObject is like eachObject, but fails if the prefix is ambiguous or matches nothing.
+// changeEachObject calls f for each object below the prefix t. It fails if the prefix is ambiguous or matches nothing.
 func (t target) changeEachObject(ctx context.Context, f func(context.Context, target) error) error {
 	const withVersions = false
 	if err := t.checkUnambiguous(ctx, withVersions); err != nil {
@@ -68,7 +68,7 @@ func validity(text string) (uint, minio.ValidityUnit, error) {
 }
 
 func (s *session) newRetentionCommand() *cobra.Command {
-	var byDefault, bypass bool
+	var ofBucketDefault, bypass bool
 	set := s.lockCommand("set governance|compliance PERIOD ALIAS/BUCKET[/KEY]",
 		"Protect objects from deletion for a period such as 30d or 1y",
 		func(ctx context.Context, t target, args []string) error {
@@ -80,7 +80,7 @@ func (s *session) newRetentionCommand() *cobra.Command {
 			if !mode.IsValid() {
 				return fmt.Errorf("%q is neither governance nor compliance", args[0])
 			}
-			if byDefault {
+			if ofBucketDefault {
 				err = t.SetObjectLockConfig(ctx, t.bucket, &mode, &n, &unit)
 			} else {
 				until := time.Now().UTC().AddDate(0, 0, int(n))
@@ -94,7 +94,7 @@ func (s *session) newRetentionCommand() *cobra.Command {
 		})
 	remove := s.lockCommand("clear ALIAS/BUCKET[/KEY]", "Remove the protection",
 		func(ctx context.Context, t target, _ []string) error {
-			if byDefault {
+			if ofBucketDefault {
 				return t.SetObjectLockConfig(ctx, t.bucket, nil, nil, nil) // no mode and no period
 			}
 			// An empty retention removes the present one, which S3 allows only with the bypass.
@@ -102,7 +102,7 @@ func (s *session) newRetentionCommand() *cobra.Command {
 		})
 	info := s.lockCommand("info ALIAS/BUCKET[/KEY]", "Show the protection",
 		func(ctx context.Context, t target, _ []string) error {
-			if byDefault {
+			if ofBucketDefault {
 				return s.showDefaultRetention(ctx, t)
 			}
 			mode, until, err := t.GetObjectRetention(ctx, t.bucket, t.key, "")
@@ -117,7 +117,7 @@ func (s *session) newRetentionCommand() *cobra.Command {
 			return s.print(d, "%s %s until %s\n", t, *mode, until.Local().Format(listTime))
 		})
 	for _, cmd := range []*cobra.Command{set, remove, info} {
-		cmd.Flags().BoolVar(&byDefault, "default", false, "of new objects in the bucket")
+		cmd.Flags().BoolVar(&ofBucketDefault, "default", false, "of new objects in the bucket")
 	}
 	set.Flags().BoolVar(&bypass, "bypass", false, "shorten or replace governance")
 	return group("retention", "Protect objects from deletion", set, remove, info)

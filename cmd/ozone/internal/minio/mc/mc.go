@@ -45,10 +45,10 @@ func Main(ctx context.Context, args []string, in io.Reader, out, errs io.Writer,
 	root.SetErr(s.errs)
 	if err := root.ExecuteContext(ctx); err != nil {
 		if s.json {
-			_ = s.print(document{"status": "error", "error": document{"message": message(err), "type": "error"}}, "")
+			_ = s.print(document{"status": "error", "error": document{"message": errorText(err), "type": "error"}}, "")
 			return 1
 		}
-		fmt.Fprintln(s.errs, "mc: <ERROR>", strings.Join(strings.Fields(message(err)), " "))
+		fmt.Fprintln(s.errs, "mc: <ERROR>", strings.Join(strings.Fields(errorText(err)), " "))
 		return 1
 	}
 	return 0
@@ -74,7 +74,7 @@ func (s *session) newRootCommand() *cobra.Command {
 		s.newMoveCommand(), s.newHeadCommand(), s.newUsageCommand(), s.newQuotaCommand(),
 		s.newEventCommand(), s.newFindCommand(), s.newRetentionCommand(), s.newLegalHoldCommand(),
 		s.newDiffCommand(), s.newTreeCommand(), s.newUndoCommand(), s.newWatchCommand(), s.newCORSCommand())
-	cli.AddUnsupported(root, instead())
+	cli.AddUnsupported(root, adviceForCommands())
 	root.Version = version.Get().Version
 	root.SilenceErrors = true
 	root.SilenceUsage = true
@@ -111,8 +111,8 @@ func adviceIfUnknown(cmd *cobra.Command) string {
 		cmd.CommandPath())
 }
 
-// message returns the text to print for an error. An error of S3 gets its code, and an ozerr.Error loses its own.
-func message(err error) string {
+// errorText returns the text to print for an error. An error of S3 gets its code, and an ozerr.Error loses its own.
+func errorText(err error) string {
 	var response minio.ErrorResponse
 	var network *net.OpError
 	var untrusted *tls.CertificateVerificationError

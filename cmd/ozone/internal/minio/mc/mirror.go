@@ -80,7 +80,7 @@ func (s *session) keepMirroring(ctx context.Context, from, to folder, m *mirrori
 			if first && !onlySkippedFiles {
 				return err
 			}
-			fmt.Fprintln(s.errs, "mc: <ERROR>", message(err)) // the next attempt may succeed
+			fmt.Fprintln(s.errs, "mc: <ERROR>", errorText(err)) // the next attempt may succeed
 		}
 		pause := max(time.Second, 9*time.Since(start)) // nine parts of rest for one part of work
 		if !ticks.Sleep(ctx, pause) {
@@ -92,7 +92,7 @@ func (s *session) keepMirroring(ctx context.Context, from, to folder, m *mirrori
 // mirror copies the wanted files that the target lacks. With --overwrite, it also replaces outdated ones, and with
 // --remove, it deletes those that the source lacks. A file that fails does not stop the others.
 func (s *session) mirror(ctx context.Context, from, to folder, m *mirroring) error {
-	wanted, err := m.condition(time.Now())
+	wanted, err := m.matcher(time.Now())
 	if err != nil {
 		return err
 	}
@@ -107,7 +107,7 @@ func (s *session) mirror(ctx context.Context, from, to folder, m *mirroring) err
 	outdated := 0
 	sourceFiles := 0
 	files := localFiles{}
-	failed, err := tryEach(ctx, from, func(name string, e entry) error {
+	failed, err := tryEachFile(ctx, from, func(name string, e entry) error {
 		sourceFiles++
 		old, exists := inTarget[nameIn(to, name)]
 		delete(inTarget, nameIn(to, name))
@@ -152,12 +152,12 @@ func (s *session) mirror(ctx context.Context, from, to folder, m *mirroring) err
 	if outdated > 0 {
 		err = fmt.Errorf("%d files differ in the target; replace them with --overwrite", outdated)
 	}
-	return errors.Join(err, failed.unlessExcluded(m.exclude...))
+	return errors.Join(err, failed.asErrorExcept(m.exclude...))
 }
 
-// tryEach calls f for each file of a folder, and returns those that the listing has skipped or for which f has failed.
+// tryEachFile calls f for each file of a folder, and goes on if f fails. It returns the failed and the skipped files.
 // It stops if ctx is done or a store is unavailable.
-func tryEach(ctx context.Context, from folder, f func(string, entry) error) (skipped, error) {
+func tryEachFile(ctx context.Context, from folder, f func(string, entry) error) (skipped, error) {
 	failed := skipped{}
 	err := from.list(ctx, func(name string, e entry) error {
 		err := f(name, e)
@@ -253,7 +253,7 @@ func spareSource(ctx context.Context, from, to folder, extra map[string]entry) {
 // removeExtra deletes the files that the source does not have, except excluded ones.
 func (s *session) removeExtra(ctx context.Context, to folder, extra map[string]entry, m *mirroring) error {
 	// Of the conditions, only --exclude applies here, and not the ages.
-	wanted, err := (&filter{exclude: m.exclude}).condition(time.Now())
+	wanted, err := (&filter{exclude: m.exclude}).matcher(time.Now())
 	if err != nil {
 		return err
 	}
@@ -316,5 +316,5 @@ func (s *session) diff(ctx context.Context, first, second folder) error {
 	for _, name := range slices.Sorted(maps.Keys(inSecond)) {
 		err = errors.Join(err, show(">", second, name))
 	}
-	return errors.Join(err, unlisted.unlessExcluded())
+	return errors.Join(err, unlisted.asErrorExcept())
 }

@@ -23,19 +23,19 @@ func (t target) asFolder(ctx context.Context, versions bool) (target, error) {
 	// The loop runs once at most: one key below the path shows that the folder exists.
 	for first := range t.ListObjectsIter(ctx, t.bucket, below) {
 		if first.Err != nil {
-			return t, unlessRefused(first.Err)
+			return t, ignoreClientError(first.Err)
 		}
 		_, err := t.StatObject(ctx, t.bucket, t.key, minio.StatObjectOptions{})
 		if isObject := err == nil; !isObject {
 			t.key += "/"
 		}
-		return t, unlessRefused(err) // a status such as 404 or 403 is no error here
+		return t, ignoreClientError(err) // a status such as 404 or 403 is no error here
 	}
 	return t, ctx.Err()
 }
 
-// unlessRefused returns nil in place of an answer with a status from 400 to 499.
-func unlessRefused(err error) error {
+// ignoreClientError returns nil in place of an answer with a status from 400 to 499.
+func ignoreClientError(err error) error {
 	status := minio.ToErrorResponse(err).StatusCode
 	if status >= http.StatusBadRequest && status < http.StatusInternalServerError {
 		return nil
@@ -43,9 +43,9 @@ func unlessRefused(err error) error {
 	return err
 }
 
-// checkUnambiguous guards a recursive change. It returns an error if a key without a slash, such as logs, names the
-// folder logs/ and is also the beginning of another name, such as logs-old. MinIO's client would change logs-old too,
-// although "ls" does not show it for the same path. With versions, deleted objects count too.
+// checkUnambiguous keeps a recursive change from hitting more objects than the user expects.
+// For example, it refuses the path logs if both logs/ and logs-old exist. "ls" shows only logs/ for that path, but
+// MinIO's client would change logs-old too. With versions, deleted objects count too.
 func (t target) checkUnambiguous(ctx context.Context, versions bool) error {
 	if !t.lacksSlash() {
 		return nil

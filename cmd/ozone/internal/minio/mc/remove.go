@@ -30,7 +30,7 @@ func (s *session) newRemoveCommand() *cobra.Command {
 		if o.noncurrent && !o.versions {
 			return errors.New("--non-current needs --versions")
 		}
-		wanted, err := o.condition(time.Now())
+		wanted, err := o.matcher(time.Now())
 		if err != nil {
 			return err
 		}
@@ -82,8 +82,8 @@ func (s *session) removeObject(ctx context.Context, t target, o *removal) error 
 	return s.printRemoved(t, t.key, t.version)
 }
 
-// wouldRemove reports a deletion in a dry run.
-func (s *session) wouldRemove(t target, key string) error {
+// printWouldRemove reports a deletion in a dry run.
+func (s *session) printWouldRemove(t target, key string) error {
 	return s.printf("Would remove `%s/%s/%s`.\n", t.alias, t.bucket, key)
 }
 
@@ -102,9 +102,9 @@ func (s *session) removeAll(ctx context.Context, t target, o *removal, wanted fu
 			return err
 		}
 	}
-	// found lists the objects and yields those to delete. A dry run prints them instead, so nothing is deleted.
+	// toDelete lists the objects and yields those to delete. A dry run prints them instead, so nothing is deleted.
 	var listErr error // why the listing has ended early; an iterator cannot return an error
-	found := func(yield func(minio.ObjectInfo) bool) {
+	toDelete := func(yield func(minio.ObjectInfo) bool) {
 		options := minio.ListObjectsOptions{Prefix: t.key, Recursive: true, WithVersions: o.versions || t.version != ""}
 		for v := range t.ListObjectsIter(ctx, t.bucket, options) {
 			if v.Err != nil {
@@ -118,7 +118,7 @@ func (s *session) removeAll(ctx context.Context, t target, o *removal, wanted fu
 				continue
 			}
 			if o.dryRun {
-				if listErr = s.wouldRemove(t, v.Key); listErr != nil {
+				if listErr = s.printWouldRemove(t, v.Key); listErr != nil {
 					return
 				}
 			} else if !yield(v) {
@@ -126,7 +126,7 @@ func (s *session) removeAll(ctx context.Context, t target, o *removal, wanted fu
 			}
 		}
 	}
-	results, err := t.RemoveObjectsWithIter(ctx, t.bucket, found,
+	results, err := t.RemoveObjectsWithIter(ctx, t.bucket, toDelete,
 		minio.RemoveObjectsOptions{GovernanceBypass: o.bypass})
 	if err != nil {
 		return err
@@ -156,7 +156,7 @@ func (s *session) removeUploads(ctx context.Context, t target, o *removal, wante
 		case !wanted(u.Key, entry{u.Size, u.Initiated}):
 			continue
 		case o.dryRun:
-			err = s.wouldRemove(t, u.Key)
+			err = s.printWouldRemove(t, u.Key)
 		default:
 			core := minio.Core{Client: t.Client}
 			err = core.AbortMultipartUpload(ctx, t.bucket, u.Key, u.UploadID)
@@ -173,7 +173,7 @@ func (s *session) removeUploads(ctx context.Context, t target, o *removal, wante
 
 func (s *session) newUndoCommand() *cobra.Command {
 	o := removal{versions: true}
-	var last int
+	var versionsToDelete int
 	cmd := s.bucketCommand("undo ALIAS/BUCKET/KEY...",
 		"Delete the newest versions of objects, so that the ones before are current again",
 		func(ctx context.Context, t target) error {
@@ -186,18 +186,18 @@ func (s *session) newUndoCommand() *cobra.Command {
 			// The listing has the versions of each key together, the newest first. So the first --last ones are
 			// deleted.
 			key := ""
-			undone := 0
+			versionsSeen := 0
 			return s.removeAll(ctx, t, &o, func(v minio.ObjectInfo) bool {
 				if v.Key != key {
 					key = v.Key
-					undone = 0
+					versionsSeen = 0
 				}
-				undone++
-				return undone <= last
+				versionsSeen++
+				return versionsSeen <= versionsToDelete
 			})
 		})
 	f := cmd.Flags()
-	f.IntVar(&last, "last", 1, "`number` of versions")
+	f.IntVar(&versionsToDelete, "last", 1, "`number` of versions")
 	f.BoolVarP(&o.recursive, "recursive", "r", false, "all objects below the prefix")
 	f.BoolVar(&o.force, "force", false, "confirm --recursive")
 	addDryRun(f, &o.dryRun)

@@ -21,7 +21,7 @@ func (s *session) newShareCommand() *cobra.Command {
 	var recursive bool
 	upload := s.shareCommand("upload", "Print commands with which anyone can store the objects",
 		func(ctx context.Context, t target, age time.Duration) (string, error) {
-			return uploadCommand(ctx, t, age, recursive)
+			return curlForUpload(ctx, t, age, recursive)
 		})
 	upload.Flags().BoolVarP(&recursive, "recursive", "r", false, "allow any object whose key begins with KEY")
 	return group("share", "Create URLs for people without credentials", download, upload)
@@ -61,8 +61,8 @@ func downloadURL(ctx context.Context, t target, lifetime time.Duration) (string,
 	return link.String(), nil
 }
 
-// uploadCommand returns a command with which anyone can store an object, or any object below a prefix.
-func uploadCommand(ctx context.Context, t target, lifetime time.Duration, isPrefix bool) (string, error) {
+// curlForUpload returns a command with which anyone can store an object, or any object below a prefix.
+func curlForUpload(ctx context.Context, t target, lifetime time.Duration, isPrefix bool) (string, error) {
 	form := minio.NewPostPolicy()
 	key := t.key
 	allowKey := form.SetKey

@@ -6,8 +6,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
 
-// instead lists commands of MinIO's client that would not work with this store, with what to use instead.
-func instead() map[string]string {
+// adviceForCommands lists commands of MinIO's client that would not work with this store, with what to use instead.
+func adviceForCommands() map[string]string {
 	all := map[string]string{}
 	for _, feature := range api.UnavailableFeatures() {
 		for command := range strings.SplitSeq(feature.Commands, ",") {

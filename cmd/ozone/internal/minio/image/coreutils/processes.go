@@ -114,7 +114,7 @@ func parseDuration(s string) (time.Duration, error) {
 func id(f *pflag.FlagSet) func([]string) error {
 	user := f.BoolP("user", "u", false, "")
 	group := f.BoolP("group", "g", false, "")
-	return prints(0, 0, func([]string) (string, error) {
+	return printingProgram(0, 0, func([]string) (string, error) {
 		if *user {
 			return strconv.Itoa(os.Geteuid()), nil
 		} else if *group {

@@ -253,7 +253,7 @@ func expandSets(sets []string, complement bool) (from, to []byte) {
 	first := expandSet(sets[0])
 	from = first
 	if complement {
-		from = matching(func(c byte) bool { return !slices.Contains(first, c) })
+		from = bytesWhere(func(c byte) bool { return !slices.Contains(first, c) })
 	}
 	if len(sets) == 1 {
 		return from, from
@@ -269,11 +269,10 @@ func expandSet(set string) (all []byte) {
 		class, err := regexp.Compile("[" + item + "]") // regexp has the same classes, as [[:upper:]]
 		isClass := strings.HasPrefix(item, "[:") && err == nil
 		isRange := len(item) == len("a-z") && item[1] == '-'
-		// matching returns those of all 256 bytes that pass the test.
 		if isClass {
-			all = append(all, matching(func(c byte) bool { return class.Match([]byte{c}) })...)
+			all = append(all, bytesWhere(func(c byte) bool { return class.Match([]byte{c}) })...)
 		} else if isRange {
-			all = append(all, matching(func(c byte) bool { return item[0] <= c && c <= item[2] })...)
+			all = append(all, bytesWhere(func(c byte) bool { return item[0] <= c && c <= item[2] })...)
 		} else {
 			all = append(all, item...)
 		}
@@ -281,7 +280,7 @@ func expandSet(set string) (all []byte) {
 	return all
 }
 
-func matching(wanted func(byte) bool) (all []byte) {
+func bytesWhere(wanted func(byte) bool) (all []byte) {
 	for c := range 256 {
 		if wanted(byte(c)) {
 			all = append(all, byte(c))

@@ -16,8 +16,8 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// prints returns a program that prints the result of line. least and most limit the number of its arguments.
-func prints(least, most int, line func(args []string) (string, error)) func([]string) error {
+// printingProgram returns a program that prints the result of line. least and most limit the number of its arguments.
+func printingProgram(least, most int, line func(args []string) (string, error)) func([]string) error {
 	return func(args []string) error {
 		if len(args) > 0 && args[0] == "--" {
 			args = args[1:]
@@ -35,7 +35,7 @@ func prints(least, most int, line func(args []string) (string, error)) func([]st
 }
 
 func basename(*pflag.FlagSet) func([]string) error {
-	return prints(1, 2, func(args []string) (string, error) {
+	return printingProgram(1, 2, func(args []string) (string, error) {
 		name := path.Base(args[0])
 		if len(args) == 2 && name != args[1] {
 			name = strings.TrimSuffix(name, args[1])
@@ -47,7 +47,7 @@ func basename(*pflag.FlagSet) func([]string) error {
 // dirname prints its argument without the last part. Unlike path.Dir, it ignores slashes at the end, and does not clean
 // the rest.
 func dirname(*pflag.FlagSet) func([]string) error {
-	return prints(1, 1, func(args []string) (string, error) {
+	return printingProgram(1, 1, func(args []string) (string, error) {
 		dir, _ := path.Split(strings.TrimRight(args[0], "/"))
 		if dir = strings.TrimRight(dir, "/"); dir == "" && path.IsAbs(args[0]) {
 			return "/", nil
@@ -60,7 +60,7 @@ func dirname(*pflag.FlagSet) func([]string) error {
 
 func readlink(f *pflag.FlagSet) func([]string) error {
 	follow := f.BoolP("canonicalize", "f", false, "")
-	return prints(1, 1, func(args []string) (string, error) {
+	return printingProgram(1, 1, func(args []string) (string, error) {
 		if *follow {
 			return resolve(args[0])
 		}
@@ -69,7 +69,7 @@ func readlink(f *pflag.FlagSet) func([]string) error {
 }
 
 func realpath(*pflag.FlagSet) func([]string) error {
-	return prints(1, 1, func(args []string) (string, error) { return resolve(args[0]) })
+	return printingProgram(1, 1, func(args []string) (string, error) { return resolve(args[0]) })
 }
 
 // resolve returns the absolute name of a file without links. Only its folder has to exist.
@@ -92,7 +92,7 @@ func resolve(name string) (string, error) {
 // date prints the present time, in the format of its optional argument, such as +%Y-%m-%d.
 func date(f *pflag.FlagSet) func([]string) error {
 	utc := f.BoolP("utc", "u", false, "")
-	return prints(0, 1, func(args []string) (string, error) {
+	return printingProgram(0, 1, func(args []string) (string, error) {
 		now := time.Now()
 		if *utc {
 			now = now.UTC()
@@ -132,7 +132,7 @@ func formatDate(t time.Time, format string) (text string, err error) {
 // leave the evaluation to the shell's arithmetic.
 func expr(*pflag.FlagSet) func([]string) error {
 	const maxArguments = 1000
-	return prints(1, maxArguments, func(args []string) (string, error) {
+	return printingProgram(1, maxArguments, func(args []string) (string, error) {
 		for i, arg := range args {
 			if n, err := strconv.Atoi(arg); err == nil {
 				args[i] = strconv.Itoa(n) // drops leading zeros: expr reads 010 as ten, but the shell as octal

@@ -32,10 +32,10 @@ func open(ctx context.Context, path string, flag int, mode os.FileMode) (io.Read
 // traps holds the command that "trap" has set for the signals that stop a container.
 type traps struct{ onStop atomic.Pointer[string] }
 
-// call is the interpreter's hook before each command, and returns the command to run. The interpreter can trap only
-// EXIT and ERR. So call takes the signals that stop a container out of "trap COMMAND SIGNAL...", and keeps COMMAND in
-// t.onStop. Other commands stay as they are.
-func (t *traps) call(_ context.Context, args []string) ([]string, error) {
+// intercept makes "trap COMMAND TERM" work, although the interpreter can trap only EXIT and ERR.
+// The interpreter calls it before each command, and runs the command that it returns. From a trap, it removes the
+// signals that stop a container, and keeps COMMAND in t.onStop. Other commands stay as they are.
+func (t *traps) intercept(_ context.Context, args []string) ([]string, error) {
 	if args[0] != "trap" || len(args) < 3 {
 		return args, nil
 	}

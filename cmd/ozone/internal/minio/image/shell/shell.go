@@ -47,14 +47,14 @@ func RunTool(ctx context.Context, name string, args []string) int {
 // Main runs "sh [options] [-c script | file] [arguments]" and returns the exit code. Without a
 // script and a file it reads commands from standard input.
 func Main(ctx context.Context, args []string) int {
-	options, command, args := parse(args)
+	options, hasDashC, args := parse(args)
 	var script io.Reader = os.Stdin
 	name := "sh"
 	switch {
-	case command && len(args) == 0:
+	case hasDashC && len(args) == 0:
 		fmt.Fprintln(os.Stderr, "sh: -c needs a script")
 		return exitUsage
-	case command:
+	case hasDashC:
 		script = strings.NewReader(args[0])
 		if args = args[1:]; len(args) > 0 {
 			name = args[0] // it becomes $0
@@ -82,16 +82,16 @@ func isOption(arg string) bool {
 	return hasSign && len(arg) > 1
 }
 
-// parse splits the arguments of sh into the options for the interpreter and the rest. command reports whether -c was
+// parse splits the arguments of sh into the options for the interpreter and the rest. hasDashC reports whether -c was
 // given, which makes the first of the rest the script.
-func parse(args []string) (options []string, command bool, rest []string) {
+func parse(args []string) (options []string, hasDashC bool, rest []string) {
 	for len(args) > 0 && isOption(args[0]) {
 		option := args[0]
 		args = args[1:]
 		if option == "--" {
 			break
 		}
-		command = command || strings.Contains(option, "c")
+		hasDashC = hasDashC || strings.Contains(option, "c")
 		// Main handles -c, and a login (-l) or interactive (-i) shell is nothing special here: -lec becomes -e.
 		option = strings.NewReplacer("c", "", "l", "", "i", "").Replace(option)
 		if option == "-" || option == "+" { // no letter is left
@@ -103,7 +103,7 @@ func parse(args []string) (options []string, command bool, rest []string) {
 			args = args[1:]
 		}
 	}
-	return options, command, args
+	return options, hasDashC, args
 }
 
 // run runs a script and returns its exit code. name becomes $0. params has the form of the arguments of "set": options,
@@ -115,8 +115,8 @@ func run(ctx context.Context, script io.Reader, name string, params []string) in
 		return exitUsage
 	}
 	keepName(program)
-	var t traps // t.call sees each command, and keeps that of "trap COMMAND TERM" in t.onStop
-	runner, err := newRunner(interp.Params(params...), interp.CallHandler(t.call))
+	var t traps // t.intercept sees each command, and keeps that of "trap COMMAND TERM" in t.onStop
+	runner, err := newRunner(interp.Params(params...), interp.CallHandler(t.intercept))
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "sh:", err)
 		return exitUsage
