@@ -17,7 +17,7 @@ import (
 // data, the disk is removed from the labels. A lost disk is removed from the labels at once. om
 // forgets a datanode when no container needs it any more.
 
-// changeDisks answers ChangeDisks.
+// changeDisks adds the disk op.Add, removes the disk op.Remove, or does both in order to replace a disk.
 func (s *diskStore) changeDisks(ctx context.Context, op *ompb.ChangeDisks) error {
 	isRelative := op.Add != "" && !filepath.IsAbs(op.Add)
 	namesNoDisk := op.Add == "" && op.Remove == ""
@@ -28,7 +28,7 @@ func (s *diskStore) changeDisks(ctx context.Context, op *ompb.ChangeDisks) error
 		return ozerr.Ended(ctx, "waiting for another change of the disks")
 	}
 	defer s.disksMu.Unlock()
-	if err := s.welcomeBack(ctx); err != nil { // if this ran after a removal, it would undo the removal
+	if err := s.recommissionReturned(ctx); err != nil { // if this ran after a removal, it would undo the removal
 		return err
 	}
 	add := op.Add
@@ -89,7 +89,7 @@ func (s *diskStore) checkRemovable(ctx context.Context, old disks.Info, replacem
 				"If the new disk has joined the store already, run: ozone admin disk remove %s", replacement, name)
 		}
 		isReplaced := d.ID == old.ID || d.Path == replacement
-		if !isReplaced && !leaving(d, nodes) {
+		if !isReplaced && !isLeaving(d, nodes) {
 			staying = append(staying, d.Path)
 		}
 	}
@@ -132,8 +132,8 @@ func sharesPath(d disks.Info, all []disks.Info) bool {
 	return slices.ContainsFunc(all, func(o disks.Info) bool { return o.Path == d.Path && o.ID != d.ID })
 }
 
-// welcomeBack puts the datanodes of former disks that have returned back into service.
-func (s *diskStore) welcomeBack(ctx context.Context) error {
+// recommissionReturned puts the datanodes of former disks that have returned back into service.
+func (s *diskStore) recommissionReturned(ctx context.Context) error {
 	for _, d := range s.memberDisks() {
 		if !d.Returned {
 			continue
@@ -147,7 +147,7 @@ func (s *diskStore) welcomeBack(ctx context.Context) error {
 				return err
 			}
 		}
-		if err := s.set.Welcomed(ctx, d.ID); err != nil {
+		if err := s.set.ClearReturned(ctx, d.ID); err != nil {
 			return err
 		}
 	}
@@ -163,7 +163,7 @@ func (s *diskStore) addDisk(ctx context.Context, path string, force bool) error 
 	if err := s.set.Add(ctx, path, force); err != nil {
 		return err
 	}
-	s.startDatanodes()
+	s.reconcileDatanodes()
 	for _, d := range s.memberDisks() {
 		for _, n := range nodesOf(d, nodes) {
 			if d.Path == path && n.OpState != string(ompb.InService) {
@@ -200,8 +200,8 @@ func nodesOf(d disks.Info, nodes []client.NodeInfo) []client.NodeInfo {
 		func(n client.NodeInfo) bool { return !slices.Contains(d.Nodes, n.ID) })
 }
 
-// leaving reports whether the data of a disk are being moved to the others.
-func leaving(d disks.Info, nodes []client.NodeInfo) bool {
+// isLeaving reports whether the data of a disk are being moved to the others.
+func isLeaving(d disks.Info, nodes []client.NodeInfo) bool {
 	return !d.Returned && slices.ContainsFunc(nodesOf(d, nodes), func(n client.NodeInfo) bool {
 		return n.OpState == string(ompb.Decommissioning) || n.OpState == string(ompb.Decommissioned)
 	})
@@ -210,7 +210,7 @@ func leaving(d disks.Info, nodes []client.NodeInfo) bool {
 // machineLeaves reports whether a whole machine is being decommissioned. Such a machine keeps its disks, because it may
 // be recommissioned.
 func machineLeaves(memberDisks []disks.Info, nodes []client.NodeInfo) bool {
-	return !slices.ContainsFunc(memberDisks, func(d disks.Info) bool { return !leaving(d, nodes) })
+	return !slices.ContainsFunc(memberDisks, func(d disks.Info) bool { return !isLeaving(d, nodes) })
 }
 
 // removeEmptied removes the disks whose datanodes are decommissioned.
@@ -221,7 +221,7 @@ func (s *diskStore) removeEmptied(ctx context.Context, nodes []client.NodeInfo, 
 		return
 	}
 	for _, d := range memberDisks {
-		isEmptied := leaving(d, nodes) && !slices.ContainsFunc(nodesOf(d, nodes), needed)
+		isEmptied := isLeaving(d, nodes) && !slices.ContainsFunc(nodesOf(d, nodes), needed)
 		if isEmptied && owner.vacate(d.Path) {
 			err := s.set.Remove(ctx, d.ID)
 			s.c.opts.Log.Warn().AnErr("error", err).Str("folder", d.Path).

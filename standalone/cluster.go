@@ -77,9 +77,11 @@ type Cluster struct {
 	closed  error
 }
 
-// Start starts the cluster and returns when objects can be written. The error wraps
-// dirlock.ErrInUse if another process uses the data directory. ctx limits only the start. A start that has
-// failed without a mount of fstab is repeated if that mount comes within 30 seconds.
+// Start starts the cluster and returns when objects can be written. The error wraps dirlock.ErrInUse if another process
+// uses the data directory. ctx limits only the start.
+//
+// At boot, a disk may be mounted late. So if the start fails while a mount from fstab is missing, Start waits up to 30
+// seconds for that mount, and tries again when it appears.
 func Start(ctx context.Context, o Options) (*Cluster, error) {
 	for {
 		c := newCluster(o)
@@ -87,13 +89,13 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 			return nil, err
 		}
 		// Look before the start, so that a mount which appears during a failing start leads to another attempt.
-		late := disks.MissingMounts(c.Folders(), o.Host.Fstab)
+		missingMounts := disks.MissingMounts(c.Folders(), o.Host.Fstab)
 		err := c.start(ctx)
 		if err == nil {
 			return c, nil
 		}
 		err = errors.Join(daemon.ExplainPermission(err), c.Close())
-		if !c.awaitMount(ctx, late) {
+		if !c.awaitMount(ctx, missingMounts) {
 			return nil, err
 		}
 	}

@@ -39,7 +39,7 @@ type diskStore struct {
 
 	disksMu       ticks.Mutex             // held while datanodes or disks change; guards the rest
 	running       map[string]*diskServers // by path
-	numbers       []string                // paths in the order of their first use, which names their datanodes
+	seenPaths     []string                // paths in the order of their first use, which names their datanodes
 	triedReadOnly []*disks.Disk           // the read-only disks that tendReadOnly has seen
 }
 
@@ -49,7 +49,7 @@ type diskServers struct {
 	disk            *disks.Disk
 	readOnly        bool // the disk was read-only before they started
 	stop            context.CancelFunc
-	lose            context.CancelFunc // stops them too, unless the disk is read-only
+	diskFailed      context.CancelFunc // stops them too, unless the disk is read-only
 	started, closed chan struct{}
 	nodes           []string // their ids, once started is closed; nil if they could not start
 }
@@ -145,12 +145,12 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// startDatanodes stops the datanodes of disks that are gone, and starts the datanodes of new disks. A
+// reconcileDatanodes stops the datanodes of disks that are gone, and starts the datanodes of new disks. A
 // datanode starts only after its predecessor at the same path has stopped.
-func (s *diskStore) startDatanodes() {
+func (s *diskStore) reconcileDatanodes() {
 	for path, r := range s.running {
 		if r.disk.Ended() != nil {
-			r.lose() // stops the datanodes, unless the disk is only read-only
+			r.diskFailed() // stops the datanodes, unless the disk is only read-only
 		}
 		if isClosed(r.closed) {
 			delete(s.running, path)
@@ -170,23 +170,23 @@ func (s *diskStore) startDatanodes() {
 // startOn starts the datanodes of a disk in the background.
 func (s *diskStore) startOn(d *disks.Disk, readOnly bool) {
 	// A path keeps its position in this list, so its datanode has the same name in logs after a disk swap.
-	if !slices.Contains(s.numbers, d.Path) {
-		s.numbers = append(s.numbers, d.Path)
+	if !slices.Contains(s.seenPaths, d.Path) {
+		s.seenPaths = append(s.seenPaths, d.Path)
 	}
-	// stop ends the datanodes in any case. lose is for a failed disk, and lets them serve reads if it is only
-	// read-only.
+	// stop ends the datanodes in any case. diskFailed ends them too, unless the disk is only read-only.
 	ctx, stop := context.WithCancel(context.Background())
-	working, lose := context.WithCancel(ctx)
-	r := &diskServers{disk: d, readOnly: readOnly, stop: stop, lose: lose,
+	untilDiskFails, diskFailed := context.WithCancel(ctx)
+	servers := &diskServers{disk: d, readOnly: readOnly, stop: stop, diskFailed: diskFailed,
 		started: make(chan struct{}), closed: make(chan struct{})}
-	s.running[d.Path] = r
-	name := datanodeName(slices.Index(s.numbers, d.Path) + 1)
-	go s.runDatanodes(ctx, working, r, name) // closes r.closed at its end, for which stopDatanodes waits
+	s.running[d.Path] = servers
+	name := datanodeName(slices.Index(s.seenPaths, d.Path) + 1)
+	go s.runDatanodes(ctx, untilDiskFails, servers, name) // stopDatanodes waits for it, through servers.closed
 }
 
-// runDatanodes runs the datanodes of a disk until the context working is done or, if the disk is read-only,
-// until ctx is done. If a datanode fails, the disk is marked as failed.
-func (s *diskStore) runDatanodes(ctx, working context.Context, servers *diskServers, name string) {
+// runDatanodes runs the datanodes of a disk. The context untilDiskFails ends when the disk fails, and that stops them.
+// If the disk has only become read-only, they serve reads until ctx ends. If a datanode fails, the disk is marked as
+// failed.
+func (s *diskStore) runDatanodes(ctx, untilDiskFails context.Context, servers *diskServers, name string) {
 	// The deferred calls run backwards: report the start, wait until all datanodes have stopped, and report that.
 	defer close(servers.closed)
 	var running sync.WaitGroup
@@ -203,7 +203,7 @@ func (s *diskStore) runDatanodes(ctx, working context.Context, servers *diskServ
 			select {
 			case err := <-d.Failed():
 				servers.disk.Fail(err)
-			case <-working.Done():
+			case <-untilDiskFails.Done():
 			}
 			s.serveReads(ctx, servers.disk, d) // returns at once unless the disk is read-only
 			if err := s.c.closeDatanode(d); err != nil && servers.disk.Ended() == nil {

@@ -68,7 +68,8 @@ func (s *severalDisks) withDisks(st *ompb.ClusterStatus, nodes []client.NodeInfo
 	for _, d := range now.Disks {
 		st.Disks = append(st.Disks, describeDisk(d, nodes))
 	}
-	ofDisks := s.problems(now, st.Disks, refilling(now, nodes), omCondition{down: down, displaced: s.om.displaced()})
+	ofDisks := s.problems(now, st.Disks, rebuildingPaths(now, nodes),
+		omCondition{down: down, displaced: s.om.displaced()})
 	st.Disks = withNeededDisks(st.Disks, now, nodes)
 	for _, found := range ofDisks {
 		st.Problems = append(st.Problems, found.Problem())
@@ -83,7 +84,7 @@ func (s *severalDisks) withDisks(st *ompb.ClusterStatus, nodes []client.NodeInfo
 // nameDisks makes a report of om's background work show the path of each datanode's disk. om itself knows no path of a
 // disk that has been missing since its start.
 func nameDisks(w *ompb.Work, now disks.Status) {
-	name := func(nodes []string, path string) {
+	showAs := func(nodes []string, path string) {
 		for _, id := range nodes {
 			if w.Subjects[id] != "" {
 				w.Subjects[id] = path
@@ -91,10 +92,10 @@ func nameDisks(w *ompb.Work, now disks.Status) {
 		}
 	}
 	for _, f := range now.Former {
-		name(f.Nodes, f.Path)
+		showAs(f.Nodes, f.Path)
 	}
 	for _, d := range now.Disks {
-		name(d.Nodes, d.Path)
+		showAs(d.Nodes, d.Path)
 	}
 }
 
@@ -121,7 +122,7 @@ func describeDisk(d disks.Info, nodes []client.NodeInfo) *ompb.StoreDisk {
 	case d.Trouble != nil:
 		disk.State = client.DiskLost
 		disk.Reason = reason(d.Trouble)
-	case leaving(d, nodes):
+	case isLeaving(d, nodes):
 		disk.State = client.DiskLeaving
 	}
 	// The datanodes of one disk each have their own data, but share the free space. So only the used bytes add up.
@@ -134,23 +135,23 @@ func describeDisk(d disks.Info, nodes []client.NodeInfo) *ompb.StoreDisk {
 	return disk
 }
 
-// refilling returns the paths of the replaced or removed disks whose data om has not rebuilt yet. A path is
+// rebuildingPaths returns the paths of the replaced or removed disks whose data om has not rebuilt yet. A path is
 // listed even before om notices that the old datanode is dead.
-func refilling(now disks.Status, nodes []client.NodeInfo) (paths []string) {
+func rebuildingPaths(now disks.Status, nodes []client.NodeInfo) (paths []string) {
 	// If A was replaced by B, and B by C, the data of A are reported under the path of C. Former has A before B.
-	needed := map[string]bool{} // by the id of a disk: a predecessor has data that are not rebuilt yet
-	for _, f := range now.Former {
-		if !needed[f.ID] && !isNeeded(f, nodes) {
+	awaitsData := map[string]bool{} // the ids of the disks whose predecessor is not rebuilt yet
+	for _, former := range now.Former {
+		if !awaitsData[former.ID] && !isNeeded(former, nodes) {
 			continue
 		}
-		if f.Successor != "" {
-			needed[f.Successor] = true
+		if former.Successor != "" {
+			awaitsData[former.Successor] = true
 		} else {
-			paths = append(paths, f.Path)
+			paths = append(paths, former.Path)
 		}
 	}
 	for _, d := range now.Disks {
-		if needed[d.ID] {
+		if awaitsData[d.ID] {
 			paths = append(paths, d.Path)
 		}
 	}
@@ -190,7 +191,7 @@ func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling [
 			lost.Hosts = append(lost.Hosts, d.Path)
 		}
 	}
-	if len(lost.Items) <= now.Bearable { // the store survives this many losses, so the problem is the milder one
+	if len(lost.Items) <= now.ToleratedLosses { // the store survives this many losses, so the problem is the milder one
 		lost.Kind = problems.DisksLost
 		lost.Then = adviceForReadOnlyMirror(now)
 	}
@@ -221,7 +222,7 @@ func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling [
 func adviceForReadOnlyMirror(now disks.Status) string {
 	memberDisks := slices.DeleteFunc(slices.Clone(now.Disks), func(d disks.Info) bool { return d.ID == "" })
 	isReadOnly := func(d disks.Info) bool { return errors.Is(d.Trouble, syscall.EROFS) }
-	isMirror := len(memberDisks) == 2 && now.Bearable == 1
+	isMirror := len(memberDisks) == 2 && now.ToleratedLosses == 1
 	writesToOtherDisk := now.Stuck == nil && slices.ContainsFunc(memberDisks, isReadOnly)
 	if !isMirror || !writesToOtherDisk {
 		return ""

@@ -40,7 +40,7 @@ func TestReasonOfALostDiskIsShort(t *testing.T) {
 
 func TestOnlyAReadOnlyMirrorGetsTheAdviceToStopAndSwap(t *testing.T) {
 	for trouble, want := range map[error]bool{syscall.EROFS: true, syscall.EIO: false} {
-		now := disks.Status{Bearable: 1,
+		now := disks.Status{ToleratedLosses: 1,
 			Disks: []disks.Info{{Member: disks.Member{ID: "1"}, Trouble: trouble}, {Member: disks.Member{ID: "2"}}}}
 		if got := adviceForReadOnlyMirror(now); (got != "") != want {
 			t.Errorf("%v: %q", trouble, got)

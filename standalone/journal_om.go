@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// diskStore.round regularly sends reads to om. If om answers none for shortSilence, its disk is
+	// diskStore.reconcile regularly sends reads to om. If om answers none for shortSilence, its disk is
 	// checked. If it answers none for silence, om is considered down.
 	shortSilence = watchInterval + time.Second
 	silence      = 3 * watchInterval
@@ -159,10 +159,10 @@ func (p *journalOM) settings(tables tablesLocation) (*conf.Config, error) {
 	return settings, settings.Set(omAddressKey, p.c.freePort(), "local")
 }
 
-// connect serves the journal on the links of an om. After disconnect is called, that om receives no requests and cannot
-// write. When om says that it is ready, its tables are recorded in the labels, it gets the requests, and report is
-// called.
-func (p *journalOM) connect(links []net.Conn, tables tablesLocation, report func()) (disconnect func()) {
+// connect serves the journal to a new om process over its links. When that om says that it is ready, its tables are
+// recorded in the labels, it gets the clients' requests, and onReady is called. After disconnect, the om gets no
+// requests and cannot write.
+func (p *journalOM) connect(links []net.Conn, tables tablesLocation, onReady func()) (disconnect func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var serving sync.WaitGroup
 	disconnect = func() {
@@ -170,18 +170,18 @@ func (p *journalOM) connect(links []net.Conn, tables tablesLocation, report func
 		serving.Wait()
 		p.switchTo("", "", tables) // no address, until the next om is ready
 	}
-	ready := func(address, pages string) error {
+	handleReady := func(address, pages string) error {
 		if err := p.set.SetTables(ctx, filepath.Base(tables.dir)); err != nil {
 			return err
 		}
 		p.switchTo(address, pages, tables)
 		p.dropOldTables(tables)
-		report()
+		onReady()
 		return nil
 	}
 	for _, conn := range links {
 		context.AfterFunc(ctx, func() { _ = conn.Close() })
-		serving.Go(func() { serveJournal(conn, p.set.Journal(ctx), p.set, ready) })
+		serving.Go(func() { serveJournal(conn, p.set.Journal(ctx), p.set, handleReady) })
 	}
 	return disconnect
 }

@@ -40,26 +40,27 @@ func fromAnyFolder[T any](folders []string, read func(dir string) (T, error)) (n
 	return none, first
 }
 
-// checkSSEKey returns an error if the store once had cluster keys for SSE-S3 but has none now. The function
-// has reports whether a file exists in the store.
-func (c *Cluster) checkSSEKey(has func(name string) bool) error {
-	hasKeys := c.sseKeyConfigured() || has(disks.SSEKey)
-	if hasKeys || !has(disks.SSEKeyNeeded) {
+// checkSSEKey returns an error if the store once had cluster keys for SSE-S3 but has none now. hasFile reports whether
+// a file exists in the store.
+func (c *Cluster) checkSSEKey(hasFile func(name string) bool) error {
+	hasKeys := c.sseKeyConfigured() || hasFile(disks.SSEKey)
+	if hasKeys || !hasFile(disks.SSEKeyNeeded) {
 		return nil
 	}
-	var notes []string
+	var markerFiles []string
 	for _, dir := range c.Folders() {
-		notes = append(notes, filepath.Join(dir, disks.SSEKeyNeeded))
+		markerFiles = append(markerFiles, filepath.Join(dir, disks.SSEKeyNeeded))
 	}
 	return ozerr.New(ozerr.InvalidRequest, "%s is missing, and encrypted objects cannot be read without it. "+
 		"Put it back (from %s, if the folder has that file), "+
 		"or give the key as before (ozone.s3g.sse.key.file, MINIO_KMS_SECRET_KEY). "+
 		"If it is lost for good or nothing is encrypted, delete %s to get a new key",
-		filepath.Join(c.Folders()[0], disks.SSEKey), disks.KeyCopy(disks.SSEKey), strings.Join(notes, " "))
+		filepath.Join(c.Folders()[0], disks.SSEKey), disks.KeyCopy(disks.SSEKey), strings.Join(markerFiles, " "))
 }
 
-// checkConfiguredSSEKeys returns an error if the configured keys would hide a key that the store has in its folders.
-// The objects with that key could not be read, and the backup would lose the key.
+// checkConfiguredSSEKeys returns an error if the store's own key file has a key that the configured keys lack.
+// Configured keys take the place of that file. So objects with the missing key could not be read, and the backup would
+// lose the key.
 func (c *Cluster) checkConfiguredSSEKeys(configured *sse.Keyring) error {
 	if !c.sseKeyConfigured() {
 		return nil
@@ -69,7 +70,7 @@ func (c *Cluster) checkConfiguredSSEKeys(configured *sse.Keyring) error {
 	if err != nil && c.HasOneFolder() { // one failing disk of several does not stop the store
 		return err
 	}
-	if own, err := sse.ParseKeyring(text); err == nil && !configured.Includes(own) {
+	if inFile, err := sse.ParseKeyring(text); err == nil && !configured.Includes(inFile) {
 		return ozerr.New(ozerr.InvalidRequest, "%s has a key that the configured keys lack, and encrypted objects may "+
 			"need it. Append its lines to the configured keys (in MINIO_KMS_SECRET_KEY, after a comma). "+
 			"If no object needs it, move %s out of every folder of the store", path, disks.SSEKey)

@@ -45,8 +45,8 @@ type clusterMember struct {
 	whyNotServing atomic.Pointer[error] // see checkMayServe
 	lastStopCheck stopCheck
 
-	portsMu sync.Mutex
-	ports   []string // the directories of datanodes, in the order of their ports
+	portsMu    sync.Mutex
+	dirsByPort []string // the directories of datanodes, in the order of their ports
 }
 
 func newClusterMember(c *Cluster) (_ *clusterMember, err error) {
@@ -104,7 +104,7 @@ func (m *clusterMember) startServers() {
 	if m.om.id != "" {
 		c.background(m.om.keepRunning)
 	}
-	m.startDatanodes()
+	m.reconcileDatanodes()
 	c.onClose(m.leave)
 }
 

@@ -61,7 +61,7 @@ func (m *clusterMember) reportDisks(ctx context.Context, nodes []client.NodeInfo
 	switch {
 	case !machineLeaves(m.memberDisks(), nodes):
 		om := omCondition{displaced: m.om.displaced()}
-		for _, found := range m.problems(now, m.describeDisks(now, nodes), refilling(now, nodes), om) {
+		for _, found := range m.problems(now, m.describeDisks(now, nodes), rebuildingPaths(now, nodes), om) {
 			report.Problems = append(report.Problems, m.onThisMachine(found).Problem())
 		}
 	case m.om.id != "": // the machine is being decommissioned, and has an om

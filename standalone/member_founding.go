@@ -23,14 +23,14 @@ func (m *clusterMember) foundCluster(ctx context.Context, onDisks disks.Findings
 	if len(onDisks.Absent) > 0 { // a start would change the labels, or take a single folder for the whole store
 		return nil, errLacksDisk(onDisks.Absent[0])
 	}
-	own := m.c.opts
-	alone := newCluster(Options{Host: own.Host, Conf: m.given, Log: own.Log})
+	opts := m.c.opts
+	alone := newCluster(Options{Host: opts.Host, Conf: m.given, Log: opts.Log})
 	if err := alone.opts.Conf.Set(omAddressKey, m.c.freePort(), conf.SourceDefault); err != nil {
 		return nil, err
 	}
 	switch len(onDisks.WithData) {
 	case 0:
-		role, err = m.foundInFolder(ctx, alone, own.DataDirs[0])
+		role, err = m.foundInFolder(ctx, alone, opts.DataDirs[0])
 	case 1:
 		role, err = m.foundInFolder(ctx, alone, onDisks.WithData[0])
 	default:
@@ -81,16 +81,16 @@ func (m *clusterMember) foundOnDisks(ctx context.Context, alone *Cluster, folder
 	return role, store.set.JoinCluster(ctx, role)
 }
 
-// runAlone starts the store alone, from which a cluster is being founded, and checks that a gateway would accept its
-// keys. It returns this machine's role in the new cluster, which keeps the ids of that store and of its only om.
-func (m *clusterMember) runAlone(ctx context.Context, alone *Cluster) (*machines.Role, error) {
-	if err := alone.layout.startStore(ctx); err != nil {
+// runAlone starts the founder's store as a single server, and checks that a gateway would accept its keys. It returns
+// this machine's role in the new cluster. The cluster takes over the id of the store and the id of its only om.
+func (m *clusterMember) runAlone(ctx context.Context, single *Cluster) (*machines.Role, error) {
+	if err := single.layout.startStore(ctx); err != nil {
 		return nil, err
 	}
-	if _, err := alone.gatewayConfig(alone.DataDir()); err != nil {
+	if _, err := single.gatewayConfig(single.DataDir()); err != nil {
 		return nil, err
 	}
-	resp, err := alone.om.Submit(ctx, ompb.New(&ompb.GetRoles{}))
+	resp, err := single.om.Submit(ctx, ompb.New(&ompb.GetRoles{}))
 	if err != nil {
 		return nil, err
 	}
@@ -98,8 +98,9 @@ func (m *clusterMember) runAlone(ctx context.Context, alone *Cluster) (*machines
 	return machines.FounderRole(m.Topology, roles.ClusterId, machines.OM{ID: roles.Roles[0].Id, Host: m.Self.Host}), nil
 }
 
-// convertJournalToRaftLog turns the tables and the journal of a stopped store into the directory of an om in a cluster,
-// on the disk that has the tables. The journal itself stays, so the store can still start as before.
+// convertJournalToRaftLog prepares the metadata of a stopped store for a cluster. It moves the tables into a new om
+// directory on the same disk, and gives that directory a raft log. The journal is not deleted. So after a crash, the
+// store can still start alone, and rebuilds its tables from the journal.
 func (s *severalDisks) convertJournalToRaftLog(ctx context.Context) error {
 	// The start of the store deletes old om directories in the background, which must not hit the new one. The
 	// operations of a disk run in order, so a check of each disk waits for that deletion.
@@ -110,10 +111,10 @@ func (s *severalDisks) convertJournalToRaftLog(ctx context.Context) error {
 	}
 	tables := s.om.tables
 	budget := s.c.memory.Budget.OM()
-	if err := raftnode.LeaveJournal(s.set.Journal(ctx), tables.dir, omDir(tables.disk), budget); err != nil {
+	if err := raftnode.MoveToRaftLog(s.set.Journal(ctx), tables.dir, omDir(tables.disk), budget); err != nil {
 		return err
 	}
-	removeUnlocked(tables.dir)
+	deleteTablesIfUnused(tables.dir) // the tables have moved out, so the folder has only leftovers
 	return nil
 }
 

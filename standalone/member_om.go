@@ -115,13 +115,14 @@ func (p *memberOM) settings(disk *disks.Disk) (*conf.Config, error) {
 	return settings, settings.Set("ozone.om.node.id", p.id, "local")
 }
 
-// watch returns an error when the om's disk fails, and another disk when the om should go on there. It also deletes
-// outdated metadata from the other disks. Both results are nil when ctx ends.
+// watch runs beside the om, and returns when the om must leave its disk. If the disk has failed, it returns an error.
+// If the om should move, it returns the new disk. When ctx ends, both results are nil. Meanwhile, it deletes outdated
+// metadata from the other disks.
 //
 // Invariant: a directory with metadata is left or deleted only while all three oms keep up, and one om
 // moves at a time.
 func (p *memberOM) watch(ctx context.Context, disk *disks.Disk) (*disks.Disk, error) {
-	var usableAtLastTidy []*disks.Disk
+	var usableAtLastCleanup []*disks.Disk
 	began := time.Now()
 	for range ticks.Every(ctx, watchInterval) {
 		if err := disk.Ended(); err != nil {
@@ -129,21 +130,21 @@ func (p *memberOM) watch(ctx context.Context, disk *disks.Disk) (*disks.Disk, er
 		}
 		target := p.target(ctx, disk)
 		usable := p.usable(ctx)
-		if target == disk && slices.Equal(usableAtLastTidy, usable) { // no move is due, and no disk has come or gone
+		if target == disk && slices.Equal(usableAtLastCleanup, usable) { // no move is due, and no disk has come or gone
 			continue
 		}
 		if !p.m.allOMsKeepUp(ctx) {
-			last := p.lastJoined(ctx)
-			isMetadataElsewhere := last != nil && last != disk
+			withNewestMetadata := p.lastJoined(ctx)
+			isMetadataElsewhere := withNewestMetadata != nil && withNewestMetadata != disk
 			if isMetadataElsewhere && time.Since(began) > joinWait {
-				return last, nil // the disk with the metadata was mounted late, or a move has found no leader
+				return withNewestMetadata, nil // that disk was mounted late, or a move has found no leader
 			}
 			continue
 		}
-		if err := p.tidy(ctx, disk, usable); err != nil && ctx.Err() == nil {
+		if err := p.deleteOutdatedMetadata(ctx, disk, usable); err != nil && ctx.Err() == nil {
 			p.log.Warn().Err(err).Msg("could not delete outdated metadata")
 		}
-		usableAtLastTidy = usable
+		usableAtLastCleanup = usable
 		hasEmptyTarget := target != disk && p.joinedAt(ctx, target).IsZero()
 		if hasEmptyTarget && p.hasTurn(time.Now()) {
 			return target, nil
@@ -212,13 +213,14 @@ func (p *memberOM) joinedAt(ctx context.Context, d *disks.Disk) time.Time {
 	return at
 }
 
-// tidy deletes the journal from before the cluster, and the directories that the om has left. Metadata of another
-// cluster, or from before a recovery, is kept.
-func (p *memberOM) tidy(ctx context.Context, current *disks.Disk, all []*disks.Disk) error {
+// deleteOutdatedMetadata frees the space of metadata that this machine no longer needs: the journal from its time as a
+// single server, and the om's earlier directories. current is the om's present disk. Metadata of another cluster, or
+// from before a recovery, is kept.
+func (p *memberOM) deleteOutdatedMetadata(ctx context.Context, current *disks.Disk, all []*disks.Disk) error {
 	set := p.m.set
-	own := raftnode.Identity{}
+	identity := raftnode.Identity{}
 	err := set.Do(ctx, current, func() error {
-		own = raftnode.NotedIdentity(omDir(current))
+		identity = raftnode.NotedIdentity(omDir(current))
 		return nil
 	})
 	if err != nil {
@@ -233,7 +235,7 @@ func (p *memberOM) tidy(ctx context.Context, current *disks.Disk, all []*disks.D
 			if d.Path == current.Path {
 				return nil
 			}
-			hasSameIdentity := own.Cluster != "" && raftnode.NotedIdentity(omDir(d)) == own
+			hasSameIdentity := identity.Cluster != "" && raftnode.NotedIdentity(omDir(d)) == identity
 			if !hasSameIdentity {
 				return nil
 			}

@@ -42,15 +42,15 @@ func (m *clusterMember) adaptDatanode(cfg *datanode.Config) {
 func (m *clusterMember) datanodeAddress(dir string) string {
 	m.portsMu.Lock()
 	defer m.portsMu.Unlock()
-	// A directory's position in m.ports gives its port. The folders of the command line come first, so that each has
-	// the same port after a restart, in whatever order the datanodes start.
-	if m.ports == nil {
+	// A directory's position in m.dirsByPort gives its port. The folders of the command line come first, so that each
+	// has the same port after a restart, in whatever order the datanodes start.
+	if m.dirsByPort == nil {
 		for _, folder := range m.c.Folders() {
-			m.ports = append(m.ports, filepath.Join(folder, datanodeName(1)))
+			m.dirsByPort = append(m.dirsByPort, filepath.Join(folder, datanodeName(1)))
 		}
 	}
-	if !slices.Contains(m.ports, dir) {
-		m.ports = append(m.ports, dir)
+	if !slices.Contains(m.dirsByPort, dir) {
+		m.dirsByPort = append(m.dirsByPort, dir)
 	}
-	return m.Self.Listener(machines.DatanodePort + slices.Index(m.ports, dir))
+	return m.Self.Listener(machines.DatanodePort + slices.Index(m.dirsByPort, dir))
 }

@@ -24,7 +24,7 @@ func (c *Cluster) metrics() prometheus.Gatherers {
 	return prometheus.Gatherers{c.om.metrics, prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		var all prometheus.Gatherers
 		for _, d := range c.nodes.all() {
-			all = append(all, named(d.name, d.Metrics()))
+			all = append(all, withServerLabel(d.name, d.Metrics()))
 		}
 		return all.Gather()
 	})}
@@ -67,16 +67,16 @@ func (m *clusterMember) metricsOfOMs() ([]*dto.MetricFamily, error) {
 		asking.Go(func() {
 			families, err := m.c.metricsOfOM(address, m.AdminKey)
 			answer := func() ([]*dto.MetricFamily, error) { return families, err }
-			all[i] = named(m.role.OMs[i].ID, prometheus.GathererFunc(answer))
+			all[i] = withServerLabel(m.role.OMs[i].ID, prometheus.GathererFunc(answer))
 		})
 	}
 	asking.Wait()
 	return all.Gather()
 }
 
-// named returns the metrics of one server with its name in the label "server", because several servers
+// withServerLabel returns the metrics of one server with its name in the label "server", because several servers
 // export the same ones. It leaves out those of the process, which the gateway exports too.
-func named(server string, from prometheus.Gatherer) prometheus.Gatherer {
+func withServerLabel(server string, from prometheus.Gatherer) prometheus.Gatherer {
 	label := "server"
 	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		families, err := from.Gather()

@@ -53,17 +53,18 @@ func (c *Cluster) launchOM(ctx context.Context, settings *conf.Config, links int
 	return c.opts.Host.LaunchOM(settings, links, c.log("om"))
 }
 
-// superviseOM waits until a process exits or watch returns, and returns the reason. If watch returns an error, the om
-// is killed, and otherwise stopped. The context of watch ends with ctx or with the process.
+// superviseOM runs watch beside an om process, and ends the process when watch returns. If watch returns an error, the
+// process is killed, and that error is the result. Otherwise the process is asked to stop, and the result is the reason
+// for its exit. The context of watch ends with ctx, or when the process exits by itself.
 func superviseOM(ctx context.Context, process OMProcess, watch func(context.Context) error) error {
 	// The context alive ends when the process exits, and has the reason as its cause.
-	alive, ended := context.WithCancelCause(context.Background())
-	go func() { ended(process.Wait()) }() // never ends if om hangs in the kernel
-	defer process.Kill()                  // does nothing if the process has exited
-	watching, stop := context.WithCancel(ctx)
-	unregister := context.AfterFunc(alive, stop)
+	alive, reportExit := context.WithCancelCause(context.Background())
+	go func() { reportExit(process.Wait()) }() // never ends if om hangs in the kernel
+	defer process.Kill()                       // does nothing if the process has exited
+	watching, stopWatching := context.WithCancel(ctx)
+	unregister := context.AfterFunc(alive, stopWatching)
 	defer unregister()
-	defer stop()
+	defer stopWatching()
 	if err := watch(watching); err != nil {
 		return err
 	}

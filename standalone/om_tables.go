@@ -33,16 +33,16 @@ var (
 	errDiskLeaves = errors.New("the disk of the metadata database is being removed, so the database moves")
 )
 
-// chooseLocation decides where the next om keeps its tables. failures counts the consecutive failures so
-// far, and last is the location that the previous om used.
-func (p *journalOM) chooseLocation(ctx context.Context, last tablesLocation, failures int) (tablesLocation, error) {
+// chooseLocation decides where the next om keeps its tables. failures counts the consecutive failures of om. previous
+// is the location that the previous om used.
+func (p *journalOM) chooseLocation(ctx context.Context, previous tablesLocation, failures int) (tablesLocation, error) {
 	works := func(d *disks.Disk) bool { return d.Trouble() == nil && checkDisk(ctx, p.set, d) == nil }
-	isFirstOM := last.disk == nil
+	isFirstOM := previous.disk == nil
 	getsSecondTry := failures == 1 && !isFirstOM // a rebuild takes long, so one failure does not justify it
-	if getsSecondTry && works(last.disk) {
-		return last, nil
+	if getsSecondTry && works(previous.disk) {
+		return previous, nil
 	}
-	p.dropOldTables(last) // those of a failed attempt
+	p.dropOldTables(previous) // those of a failed attempt
 	// The first om looks for the tables of the server's last run: in the user's metadata folder if that is usable, and
 	// otherwise on all disks. In any other case, the tables are rebuilt under a new name.
 	candidates := p.set.InUse()
@@ -58,11 +58,11 @@ func (p *journalOM) chooseLocation(ctx context.Context, last tablesLocation, fai
 		}
 	}
 	if rebuildOn == nil {
-		avoid := filepath.Dir(last.dir)
+		avoid := filepath.Dir(previous.dir)
 		rebuildOn = p.set.MostFreeSpace(avoid)
 	}
 	if rebuildOn == nil {
-		return last, errNoDisk
+		return previous, errNoDisk
 	}
 	newName := disks.TablesPrefix + strings.ToLower(rand.Text()[:8])
 	return tablesLocation{rebuildOn, filepath.Join(rebuildOn.Path, newName)}, nil
@@ -101,16 +101,17 @@ func checkDisk(ctx context.Context, set *disks.Set, d *disks.Disk) error {
 	})
 }
 
-// watchDisk returns an error when the disk with the tables fails, hangs or is so full that the tables should
-// move. It returns nil when ctx is done. It tests the disk rather than om, because om may merely be slow. While
-// om is idle and has space, the disk is not accessed, so it can spin down. While om makes changes, occasional
-// checks show that the disk is awake, so that a hang is detected without the extra time allowed for spinning up.
+// watchDisk returns an error when om must leave the disk with its tables: the disk fails, hangs, is full or is being
+// removed. It returns nil when ctx is done. It tests the disk rather than om, because om may merely be slow.
+//
+// The disk of an idle om is not accessed, so that it can spin down. A disk that counts as asleep gets extra time to
+// answer. So while om makes changes, an occasional check marks the disk as awake, and a hang is noticed sooner.
 func (p *journalOM) watchDisk(ctx context.Context, tables tablesLocation) error {
 	inUse := p.set.InUse()
 	for range ticks.Every(ctx, watchInterval) {
 		if now := p.set.InUse(); !slices.Equal(now, inUse) && p.trouble() == nil {
 			inUse = now
-			p.dropOldTables(tables) // a disk that returns may bring some
+			p.dropOldTables(tables) // a disk that returns may have old tables
 		}
 		if p.leaving.Swap(nil) == tables.disk { // vacate has asked om to leave this disk
 			return errDiskLeaves
@@ -148,36 +149,37 @@ func (c *Cluster) omReserve(capacity uint64) uint64 {
 	return om.Reserve(uint64(c.opts.Conf.Size("mini.om.min.free.space")), capacity)
 }
 
-// shouldMove reports whether om refuses new objects for lack of space while another disk has space for twice the
-// size of the tables. After the move, the old disk has less space than that, so the tables do not move back. The
-// tables never move out of Options.TablesDir for lack of space, because that folder's free space is not tracked.
+// shouldMove reports whether om's tables should move to another disk because their disk is full. The other disk needs
+// space for twice their size. The old disk has less than that after the move, so the tables do not move back. Tables in
+// Options.TablesDir never move, because that folder's free space is not tracked.
 func (p *journalOM) shouldMove(ctx context.Context, tables tablesLocation) bool {
-	// spare returns the free bytes beyond what om needs to accept writes. It is negative on a full disk.
-	spare := func(d *disks.Disk) int64 {
+	// headroom returns the free bytes beyond what om needs to accept writes. It is negative on a full disk.
+	headroom := func(d *disks.Disk) int64 {
 		capacity, free := d.Space()
 		reserve := p.c.omReserve(capacity)
 		return int64(free) - int64(reserve+reserve/8) // once om refuses writes, it goes on only with an eighth more
 	}
-	to := p.set.MostFreeSpace(tables.disk.Path)
-	if _, stuck := p.set.Limits(); stuck != nil || to == nil {
+	target := p.set.MostFreeSpace(tables.disk.Path)
+	if _, stuck := p.set.Limits(); stuck != nil || target == nil {
 		return false
 	}
-	if spare(tables.disk) >= 0 || spare(to) <= 0 {
+	if headroom(tables.disk) >= 0 || headroom(target) <= 0 {
 		return false
 	}
-	var size int64
+	var tablesBytes int64
 	err := p.set.Do(ctx, tables.disk, func() error {
 		return filepath.Walk(tables.dir, func(_ string, info os.FileInfo, err error) error {
 			if err == nil {
-				size += info.Sys().(*syscall.Stat_t).Blocks * 512 // the allocated space, which stat counts in sectors
+				tablesBytes += info.Sys().(*syscall.Stat_t).Blocks * 512 // stat counts the allocated sectors
 			}
 			return err
 		})
 	})
-	return err == nil && spare(to) > 2*size
+	return err == nil && headroom(target) > 2*tablesBytes
 }
 
-// dropOldTables deletes, in the background, the folders with tables that the labels do not name and no om uses.
+// dropOldTables deletes outdated folders of tables from all disks, in the background. It keeps the folder that the
+// labels name, and any folder that an om has locked.
 func (p *journalOM) dropOldTables(current tablesLocation) {
 	if current.disk == nil { // no om has run yet
 		return
@@ -193,14 +195,14 @@ func (p *journalOM) dropOldTables(current tablesLocation) {
 		}
 		for _, lock := range lockFiles {
 			if dir := filepath.Dir(lock); filepath.Base(dir) != p.set.Tables() {
-				go removeUnlocked(dir) // it may hang like any use of a disk
+				go deleteTablesIfUnused(dir) // it may hang like any use of a disk
 			}
 		}
 	}
 }
 
-// removeUnlocked deletes a folder with tables, unless an om still holds its lock.
-func removeUnlocked(dir string) {
+// deleteTablesIfUnused deletes a folder with tables, unless an om still holds its lock.
+func deleteTablesIfUnused(dir string) {
 	if dataformat.CheckDir(dir) != nil { // an older store has the same folder for its tables
 		return
 	}

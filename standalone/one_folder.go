@@ -178,18 +178,19 @@ func (f *oneFolder) checkHasMetadata() error {
 		"ozone admin om restore %[1]s/datanode-1/om-backup --to %[1]s/om", dir)
 }
 
-// checkRestoredMetadata returns an error if this start would adopt restored metadata although the folder has a newer
-// backup, which the datanode would then replace.
+// checkRestoredMetadata returns an error if the operator has restored older metadata than the folder's own backup has.
+// A start would adopt the restored metadata, and the datanode would then overwrite the newer backup.
 func (f *oneFolder) checkRestoredMetadata() error {
 	metadata := filepath.Join(f.c.DataDir(), "om")
 	// Only the first result is needed: the id of the last recovery or restore. Later ones have higher ids.
-	restored, _ := raftnode.OriginLacks(metadata, 0, 0)
-	first := filepath.Join(f.c.DataDir(), datanodeName(1))
-	if restored <= datanode.RecoveryOf(first) {
+	recoveryID, _ := raftnode.OriginLacks(metadata, 0, 0)
+	nodeDir := filepath.Join(f.c.DataDir(), datanodeName(1))
+	if recoveryID <= datanode.RecoveryOf(nodeDir) {
 		return nil // nothing was restored, or the datanode follows the restored metadata already
 	}
 	// A backup of the restored metadata shows that the datanode has followed that metadata before.
-	if _, last, _, err := ombackup.Find(filepath.Join(first, "om-backup")); err == nil && last.Recovery == restored {
+	_, last, _, err := ombackup.Find(filepath.Join(nodeDir, "om-backup"))
+	if err == nil && last.Recovery == recoveryID {
 		return nil // the datanode has only lost its record of the recovery
 	}
 	return disks.CheckNoNewerBackup(f.folders(), metadata)

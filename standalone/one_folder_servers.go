@@ -35,7 +35,7 @@ func (f *oneFolder) startOM() error {
 		return err
 	}
 	c.om = metadata{Submitter: f.om, heartbeats: []datanode.OM{f.om}, address: f.om.RPCAddr(), pages: f.om.HTTPAddr,
-		metrics: named("om", f.om.Metrics())}
+		metrics: withServerLabel("om", f.om.Metrics())}
 	f.omRuns.Store(true)
 	f.watch("om", f.om.Failed())
 	c.onClose(f.stopOM)

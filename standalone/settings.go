@@ -74,21 +74,20 @@ func (c *Cluster) setLocalDefaults(mostCopies int) error {
 // freePort returns the address of a listener on any port of om's interface. Whoever reaches om also needs the others.
 func (c *Cluster) freePort() string { return net.JoinHostPort(c.ip, "0") }
 
-// settings returns the user's settings combined with own, the values that the store chooses for one server. The key
-// files of that server are in dir. The user's value wins, except for the settings that WhyUnused lists, about which the
-// user gets a warning.
-func (c *Cluster) settings(dir string, own map[string]string) (*conf.Config, error) {
-	s := c.opts.Conf.Clone()
-	own["ozone.admin.key.file"] = c.adminKeyIn(dir)
-	for key, value := range own {
-		isKeyFileUnnamed := strings.HasSuffix(key, ".key.file") && s.String(key) == ""
-		isChosenByUser := s.IsSet(key) && !isKeyFileUnnamed
+// settings returns the settings for one server of the store, whose key files are in dir. It adds storeValues to the
+// user's settings. If both have a key, the user's value wins. The exceptions are the keys that WhyUnused lists.
+func (c *Cluster) settings(dir string, storeValues map[string]string) (*conf.Config, error) {
+	combined := c.opts.Conf.Clone()
+	storeValues["ozone.admin.key.file"] = c.adminKeyIn(dir)
+	for key, value := range storeValues {
+		isKeyFileUnnamed := strings.HasSuffix(key, ".key.file") && combined.String(key) == ""
+		isChosenByUser := combined.IsSet(key) && !isKeyFileUnnamed
 		if isChosenByUser && WhyUnused(key) == "" {
 			continue
 		}
-		if err := s.Set(key, value, "local"); err != nil {
+		if err := combined.Set(key, value, "local"); err != nil {
 			return nil, err
 		}
 	}
-	return s, nil
+	return combined, nil
 }

@@ -71,7 +71,8 @@ func (s *severalDisks) startGateway() error {
 	}
 	ofProblems := prometheus.NewRegistry()
 	ofProblems.MustRegister(s.watch)
-	cfg.Metrics = append(cfg.Metrics, named("om", s.om.restarts.metrics()), named("om", ofProblems))
+	cfg.Metrics = append(cfg.Metrics,
+		withServerLabel("om", s.om.restarts.metrics()), withServerLabel("om", ofProblems))
 	cfg.ReadOnly = func() bool {
 		_, stuck := s.set.Limits()
 		return stuck != nil
@@ -120,7 +121,7 @@ func (s *severalDisks) startOM(ctx context.Context) error {
 		return errors.Join(err, listener.Close())
 	}
 	c.om = metadata{Submitter: s, heartbeats: datanode.OMsOf(s.om.client), address: listener.Addr().String(),
-		pages: s.om.pagesAddress, metrics: named("om", s.om.metrics(key))}
+		pages: s.om.pagesAddress, metrics: withServerLabel("om", s.om.metrics(key))}
 	s.leader = s.om.client
 	s.openClient() // the answers to commands need the client
 	c.serve(listener, key, func(server *rpc.Server) { rpc.Unary(server, "om.Submit", s.Submit) })
@@ -142,7 +143,7 @@ func (s *severalDisks) startFirstDatanodes(ctx context.Context) error {
 		return err
 	}
 	defer s.disksMu.Unlock()
-	s.startDatanodes()
+	s.reconcileDatanodes()
 	nodes, err := s.c.client.ListNodes(ctx)
 	if err != nil {
 		return err

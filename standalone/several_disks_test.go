@@ -388,13 +388,13 @@ func TestRefilling(t *testing.T) {
 	now := disks.Status{Disks: []disks.Info{{Member: disks.Member{ID: "third", Path: "/disk"}}},
 		Former: []disks.Former{{ID: "first", Nodes: []string{"node"}, Successor: "second"}, {ID: "second", Successor: "third"}}}
 	for state, want := range map[ompb.NodeState]int{ompb.InService: 1, ompb.Decommissioning: 1, ompb.Decommissioned: 0} {
-		if got := refilling(now, []client.NodeInfo{{ID: "node", Health: "HEALTHY", OpState: string(state)}}); len(got) != want {
+		if got := rebuildingPaths(now, []client.NodeInfo{{ID: "node", Health: "HEALTHY", OpState: string(state)}}); len(got) != want {
 			t.Errorf("%s: %v", state, got)
 		}
 	}
 	now.Former = []disks.Former{{ID: "removed while lost", Path: "/old", Nodes: []string{"node"}}}
 	for replaced, want := range map[bool][]string{false: {"/old"}, true: nil} {
-		if got := refilling(now, []client.NodeInfo{{ID: "node", Replaced: replaced}}); !slices.Equal(got, want) {
+		if got := rebuildingPaths(now, []client.NodeInfo{{ID: "node", Replaced: replaced}}); !slices.Equal(got, want) {
 			t.Errorf("replaced %v: %v", replaced, got)
 		}
 	}

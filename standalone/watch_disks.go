@@ -28,7 +28,7 @@ func (s *diskStore) watchDisks(owner diskOwner, interval time.Duration) {
 		var logged []string
 		for range ticks.Every(ctx, interval) {
 			logged = s.logNewTroubles(logged)
-			s.round(ctx, owner)
+			s.reconcile(ctx, owner)
 		}
 	})
 }
@@ -44,14 +44,14 @@ func (s *diskStore) logNewTroubles(logged []string) []string {
 	return now
 }
 
-// round brings the datanodes, the labels and om's list of datanodes in step with the disks. It ignores errors, because
-// the next round tries again.
-func (s *diskStore) round(ctx context.Context, owner diskOwner) {
+// reconcile brings the datanodes, the labels and om's list of datanodes in step with the disks. It ignores errors,
+// because the next round tries again.
+func (s *diskStore) reconcile(ctx context.Context, owner diskOwner) {
 	if s.disksMu.LockContext(ctx) != nil {
 		return
 	}
 	defer s.disksMu.Unlock()
-	s.startDatanodes()
+	s.reconcileDatanodes()
 	listing, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	nodes, err := s.c.client.ListNodes(listing)
@@ -64,5 +64,5 @@ func (s *diskStore) round(ctx context.Context, owner diskOwner) {
 	s.retireNodes(ctx, nodes, owner)
 	s.tendReadOnly(nodes)
 	s.removeEmptied(ctx, nodes, owner)
-	_ = s.welcomeBack(ctx) // last, because it changes states that the list nodes would then lack
+	_ = s.recommissionReturned(ctx) // comes last, because it makes the states in nodes outdated
 }

@@ -65,20 +65,21 @@ func (w *secretKeyWatch) problems(ctx context.Context, folders []string) []probl
 	return []problems.Found{problem}
 }
 
-// hasKey reports whether a folder has the key. A check that hangs is not repeated, but awaited again by the next call.
+// hasKey reports whether a folder has the secret key. The check runs in the background, because the disk may hang.
+// Without an answer in time, the result is false. The next call then waits for the same check, and starts no new one.
 func (w *secretKeyWatch) hasKey(ctx context.Context, dir string) bool {
 	f := w.files[dir]
 	if f == nil {
 		f = &secretKeyFile{path: filepath.Join(dir, disks.SecretKey), inUse: w.inUse, answer: make(chan bool, 1)}
 		w.files[dir] = f
 	}
-	if !f.isAsked {
-		f.isAsked = true
+	if !f.isChecking {
+		f.isChecking = true
 		go func() { f.answer <- f.check() }() // it may hang like any use of a disk
 	}
 	select {
 	case has := <-f.answer:
-		f.isAsked = false
+		f.isChecking = false
 		return has
 	case <-time.After(w.patience):
 	case <-ctx.Done():
@@ -87,9 +88,9 @@ func (w *secretKeyWatch) hasKey(ctx context.Context, dir string) bool {
 }
 
 type secretKeyFile struct {
-	path    string
-	isAsked bool // the answer of a check is outstanding
-	answer  chan bool
+	path       string
+	isChecking bool // the answer of a check is outstanding
+	answer     chan bool
 
 	// Only check uses the rest.
 	inUse []byte

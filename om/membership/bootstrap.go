@@ -35,38 +35,39 @@ func (m *Member) decideBootstrap() (bootstrap bool, err error) {
 	m.asking.Store(true)
 	defer m.asking.Store(false) // the node answers once it is open
 	defer m.setStatus("starting")
-	var noticed time.Time
+	var lastWarning time.Time
 	for m.ctx.Err() == nil {
 		responses := m.askPeers(m.ctx)
-		leader, why := m.verdict(responses)
+		leader, whyWait := m.chooseGroup(responses)
 		switch {
-		case why == "" && leader == "":
+		case whyWait == "" && leader == "":
 			m.log.Info().Msg("all peers are empty too: starting a new group")
 			return true, nil
-		case why == "":
+		case whyWait == "":
 			err := m.askToJoin(leader)
 			if err == nil {
 				return false, nil
 			}
-			why = fmt.Sprintf("the leader %s did not add this metadata server to the group: %v", leader, err)
-		case followed(responses, m.cfg.ID): // an empty om cannot lead, so another process may have its id
+			whyWait = fmt.Sprintf("the leader %s did not add this metadata server to the group: %v", leader, err)
+		case isSeenAsLeader(responses, m.cfg.ID): // an empty om cannot lead, so another process may have its id
 			if err := m.checkUnique(); err != nil {
 				return false, err
 			}
 		}
-		m.setStatus(why)
-		if time.Since(noticed) >= waitNotice {
-			noticed = time.Now()
-			m.log.Warn().Str("dir", m.cfg.Dir).Msg("the directory of this metadata server is empty, waiting: " + why)
+		m.setStatus(whyWait)
+		if time.Since(lastWarning) >= waitNotice {
+			lastWarning = time.Now()
+			m.log.Warn().Str("dir", m.cfg.Dir).
+				Msg("the directory of this metadata server is empty, waiting: " + whyWait)
 		}
 		ticks.Sleep(m.ctx, askPause)
 	}
 	return false, context.Cause(m.ctx)
 }
 
-// verdict decides from the peers' responses what an empty om does. If why is set, the om must wait for that reason.
-// Otherwise it joins leader, or starts a new group if leader is "" too.
-func (m *Member) verdict(responses map[string]peerResponse) (leader, why string) {
+// chooseGroup decides from the peers' responses what an empty om does. If whyWait is set, the om must wait. Otherwise
+// it joins leader. If both results are "", it starts a new group.
+func (m *Member) chooseGroup(responses map[string]peerResponse) (leader, whyWait string) {
 	var silent, withState, foreign []string
 	for _, p := range m.cfg.Peers {
 		a, asked := responses[p.ID]
@@ -118,8 +119,8 @@ func (m *Member) describeForeign(foreign []string) string {
 	return all + ": stop those that do not belong to this store"
 }
 
-// followed reports whether a peer regards the om with this id as its leader.
-func followed(responses map[string]peerResponse, id string) bool {
+// isSeenAsLeader reports whether a peer regards the om with this id as its leader.
+func isSeenAsLeader(responses map[string]peerResponse, id string) bool {
 	for _, a := range responses {
 		if a.info.GetLeader() == id {
 			return true

@@ -125,7 +125,7 @@ func (m *Member) Change(ctx context.Context, op *ompb.ChangeGroup) (*ompb.Respon
 			err = m.node.Transfer(ctx, op.Id)
 		}
 	case ompb.ChangeGroup_REMOVE:
-		if err = m.canSpare(ctx, op.Id); err == nil {
+		if err = m.checkRemovable(ctx, op.Id); err == nil {
 			err = m.node.Remove(ctx, op.Id)
 		}
 	case ompb.ChangeGroup_FINALIZE:
@@ -199,9 +199,9 @@ const (
 	promoteTimeout = 10 * time.Second
 )
 
-// canSpare refuses to remove an om if those that answer would not be a majority of the rest. The group
-// could not even agree on the change, and would stop.
-func (m *Member) canSpare(ctx context.Context, id string) error {
+// checkRemovable returns an error if the group would stop without the om id. A majority of the remaining voters must
+// answer. Otherwise they could not even commit the removal.
+func (m *Member) checkRemovable(ctx context.Context, id string) error {
 	if !m.Leads() {
 		return nil // the removal itself then fails with NotLeader and the leader's address
 	}
@@ -242,7 +242,7 @@ func (m *Member) watchMembership() {
 		}
 		switch {
 		case m.isLearner():
-			if err := m.askForVote(); err != nil && m.ctx.Err() == nil {
+			if err := m.askForPromotion(); err != nil && m.ctx.Err() == nil {
 				m.log.Info().Err(err).Msg("still a learner")
 			}
 		case m.cfg.JoinOnly && m.Voters() < len(m.node.Roles()): // another om is a learner
@@ -270,8 +270,8 @@ func (m *Member) isLearner() bool {
 	return false
 }
 
-// askForVote asks the leader to make this om a voter. The leader refuses while changes are missing.
-func (m *Member) askForVote() error {
+// askForPromotion asks the leader to make this om a voter. The leader refuses while changes are missing.
+func (m *Member) askForPromotion() error {
 	ctx, cancel := context.WithTimeout(m.ctx, promoteTimeout)
 	defer cancel()
 	g, err := m.node.Group()

@@ -143,8 +143,9 @@ func (m *Member) watchClocks() {
 	}
 }
 
-// logClock logs when this om's clock becomes wrong or good again, and when it is suspiciously far ahead of the last
-// change of the metadata (Late). now and before are the results of the last two comparisons.
+// logClock logs changes in the health of this om's clock: it becomes wrong, or good again. It also warns when the clock
+// is Late, which means suspiciously far ahead of the last change of the metadata. now and before are the results of the
+// last two comparisons.
 func (m *Member) logClock(now, before truetime.Status) {
 	if now.Late() && !before.Late() {
 		m.log.Warn().Stringer("clock", now).

@@ -22,19 +22,19 @@ func difference(own, theirs []*ompb.RowSum) string {
 	return ""
 }
 
-// outvoted describes how this om's rows differ from those on which more than half of the group agrees after the same
-// entry. It returns "" if there is no such majority against this om. oms is the size of the group.
-func outvoted(own []*ompb.RowSum, responses map[string]peerResponse, oms int) string {
+// differenceFromMajority finds out whether this om's rows are wrong. They are if more than half of the group reports
+// one and the same other sum after the same log entry. It describes the difference, or returns "".
+func differenceFromMajority(own []*ompb.RowSum, responses map[string]peerResponse, groupSize int) string {
 	type rowSum struct{ index, term, rows, hash uint64 }
 	votes := map[rowSum]map[string]bool{} // the ids of the oms that report each sum
 	for id, a := range responses {
 		for _, sum := range a.info.GetSums() {
-			name := rowSum{sum.Index, sum.Term, sum.Rows, sum.Hash}
-			if votes[name] == nil {
-				votes[name] = map[string]bool{}
+			key := rowSum{sum.Index, sum.Term, sum.Rows, sum.Hash}
+			if votes[key] == nil {
+				votes[key] = map[string]bool{}
 			}
-			votes[name][id] = true
-			hasMajority := 2*len(votes[name]) > oms
+			votes[key][id] = true
+			hasMajority := 2*len(votes[key]) > groupSize
 			if how := difference([]*ompb.RowSum{sum}, own); how != "" && hasMajority {
 				return how
 			}
@@ -50,7 +50,7 @@ func (m *Member) compareRows(responses map[string]peerResponse) {
 	if err != nil {
 		return // the om ends already
 	}
-	if how := outvoted(own, responses, max(len(m.cfg.Peers), len(m.node.Roles()))); how != "" {
+	if how := differenceFromMajority(own, responses, max(len(m.cfg.Peers), len(m.node.Roles()))); how != "" {
 		m.node.Diverge(how)
 	}
 }

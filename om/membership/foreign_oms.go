@@ -113,12 +113,12 @@ func (m *Member) meetPeers() (led bool, err error) {
 	for _, a := range responses {
 		led = led || a.info.GetLeader() != ""
 	}
-	return led, m.outnumbered(responses)
+	return led, m.checkNotOutnumbered(responses)
 }
 
-// outnumbered returns an error if more of the configured oms belong to another cluster than to the one of this om.
-// Between two recoveries of one cluster the number of oms decides nothing, because the datanodes do.
-func (m *Member) outnumbered(responses map[string]peerResponse) error {
+// checkNotOutnumbered returns an error if more of the configured oms belong to another cluster than to the one of this
+// om. Between two recoveries of one cluster the number of oms decides nothing, because the datanodes do.
+func (m *Member) checkNotOutnumbered(responses map[string]peerResponse) error {
 	identity := m.identity()
 	own := 1                         // oms of this om's cluster, including itself
 	foreign := map[string][]string{} // ids by cluster
@@ -153,24 +153,25 @@ func (m *Member) outnumbered(responses map[string]peerResponse) error {
 	return nil
 }
 
-// noteForeign keeps the foreign oms for ForeignCluster, and logs new ones.
+// noteForeign records which peers belong to another cluster, for ForeignCluster. It logs each of them when it is first
+// seen.
 func (m *Member) noteForeign(responses map[string]peerResponse) {
-	found := map[string]string{}
+	clusterOf := map[string]string{}
 	before := m.foreign.Load()
 	for id, a := range responses {
-		var s *foreignError
-		if !errors.As(a.err, &s) {
+		var foreign *foreignError
+		if !errors.As(a.err, &foreign) {
 			continue
 		}
-		found[id] = s.identity.String()
-		if before == nil || (*before)[id] != found[id] {
+		clusterOf[id] = foreign.identity.String()
+		if before == nil || (*before)[id] != clusterOf[id] {
 			m.log.Error().Str("om", id).Str("address", m.cfg.peer(id).RPCAddress).
-				Stringer("its_cluster", s.identity).Stringer("cluster", m.identity()).
+				Stringer("its_cluster", foreign.identity).Stringer("cluster", m.identity()).
 				Msg("a metadata server of another cluster answers at the address of one of this cluster, " +
 					"and is ignored: stop it, or correct its address")
 		}
 	}
-	m.foreign.Store(&found)
+	m.foreign.Store(&clusterOf)
 }
 
 // ForeignCluster returns the identity of another om, "" if that is also this om's.

@@ -96,7 +96,7 @@ func TestOutnumbered(t *testing.T) {
 			answers[fmt.Sprintf("om%d", i+2)] = a
 		}
 		m.dismissForeign(answers)
-		err := m.outnumbered(answers)
+		err := m.checkNotOutnumbered(answers)
 		if (err == nil) != (c.advice == "") || err != nil && !strings.Contains(err.Error(), c.advice) {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -113,7 +113,7 @@ func TestEmptyOMBesideAForeignOne(t *testing.T) {
 	for om4, want := range map[peerResponse]string{of("CID-1", "om2"): "om2", {err: errors.New("silent")}: ""} {
 		answers := map[string]peerResponse{"om2": of("CID-1", "om2"), "om3": of("CID-2", "om3"), "om4": om4}
 		m.dismissForeign(answers)
-		leader, why := m.verdict(answers)
+		leader, why := m.chooseGroup(answers)
 		both := strings.Contains(why, "om2 belongs to cluster CID-1, om3 belongs to cluster CID-2")
 		if leader != want || both != (want == "") {
 			t.Errorf("it joins %q, want %q: %s", leader, want, why)

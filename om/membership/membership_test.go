@@ -65,7 +65,7 @@ func TestBootstrapDecision(t *testing.T) {
 		m := &Member{cfg: Config{ID: "om1", Peers: peers, Dir: dir, SecretKey: []byte("mine")}}
 		answers := map[string]peerResponse{"om2": c.om2, "om3": c.om3}
 		m.dismissForeign(answers)
-		leader, why := m.verdict(answers)
+		leader, why := m.chooseGroup(answers)
 		if leader != c.leader {
 			t.Errorf("%s: the leader is %q, want %q", name, leader, c.leader)
 		}

@@ -92,8 +92,8 @@ func (m *Member) findLeader() (leader, why string) {
 				return id, ""
 			}
 		}
-		// Keep the latest explanation for the timeout. verdict sees no obstacle if all peers are empty.
-		if _, obstacle := m.verdict(responses); obstacle != "" {
+		// Keep the latest explanation for the timeout. There is no obstacle if all peers are empty.
+		if _, obstacle := m.chooseGroup(responses); obstacle != "" {
 			why = obstacle
 		} else if why == "" {
 			why = "they have no cluster yet"

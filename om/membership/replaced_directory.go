@@ -104,17 +104,19 @@ func wasReplaced(id string, own map[string]int64, peers map[string]*ompb.GroupIn
 	return false
 }
 
-// isOverruled reports whether to ignore a peer which says that the om id has used another directory. It is ignored if a
-// third om confirms the present directory, and the peer is a learner or runs on a replaced directory itself. own holds
-// the directories that the om id has recorded, by om, and peers holds the answers of the other oms.
+// isOverruled reports whether to ignore a peer's claim that the om id runs on an outdated directory. Two things must
+// hold. A third om confirms the present directory. And the peer's own knowledge is suspect, because it is a learner or
+// its directory was replaced.
+//
+// own maps each om to its directory, as the om id has recorded it. peers holds the answers of the other oms.
 func isOverruled(peer *ompb.GroupInfo, id string, own map[string]int64, peers map[string]*ompb.GroupInfo) bool {
-	peerVotes := slices.ContainsFunc(peer.Members, func(r *ompb.Role) bool {
+	peerIsVoter := slices.ContainsFunc(peer.Members, func(r *ompb.Role) bool {
 		return r.Id == peer.Id && r.Role != "LEARNER"
 	})
 	peerDirectory := peer.Joined[peer.Id] // a directory is identified by the time at which it joined
 	for _, third := range peers {
 		peerWasReplaced := own[peer.Id] != peerDirectory && third.Joined[peer.Id] != peerDirectory
-		peerMayBeOutdated := peerWasReplaced || !peerVotes
+		peerMayBeOutdated := peerWasReplaced || !peerIsVoter
 		thirdConfirms := third.Joined[id] == own[id]
 		if thirdConfirms && peerMayBeOutdated {
 			return true

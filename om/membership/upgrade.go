@@ -28,7 +28,7 @@ func (m *Member) finalize(ctx context.Context) error {
 			return ozerr.New(ozerr.InvalidArgument, "%s runs an older version: upgrade it first", r.ID)
 		}
 	}
-	return m.raise(ctx)
+	return m.raiseFeatureLevel(ctx)
 }
 
 // RaiseAlone raises the feature level if this om is the only one, because there is no other
@@ -37,10 +37,10 @@ func (m *Member) RaiseAlone(ctx context.Context) error {
 	if m.peers != nil || m.node.FeatureLevel() >= m.supportedLevel() {
 		return nil
 	}
-	return m.raise(ctx)
+	return m.raiseFeatureLevel(ctx)
 }
 
-func (m *Member) raise(ctx context.Context) error {
+func (m *Member) raiseFeatureLevel(ctx context.Context) error {
 	op := &ompb.SetFeatureLevel{Level: m.supportedLevel()}
 	_, err := m.node.Change(ctx, ompb.New(op))
 	if err == nil {

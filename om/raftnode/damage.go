@@ -24,9 +24,9 @@ import (
 // It rejoins its group with an empty directory.
 var ErrDamaged = errors.New("the state of this metadata server is damaged")
 
-// damage adds ErrDamaged to an error of opening the state, unless the environment caused it: an unreadable disk,
+// markAsDamage adds ErrDamaged to an error of opening the state, unless the environment caused it: an unreadable disk,
 // missing permissions, or a directory in use. Nor is a state damaged if it only needs another version of om.
-func damage(err error) error {
+func markAsDamage(err error) error {
 	var errno syscall.Errno
 	switch {
 	case err == nil, errors.Is(err, ErrDamaged), errors.Is(err, table.ErrLocked), errors.Is(err, dirlock.ErrInUse),
@@ -63,7 +63,7 @@ func recoverFaults(read func() error) (err error) {
 	defer debug.SetPanicOnFault(previous)
 	defer func() {
 		if p := recover(); p != nil {
-			err = damage(fmt.Errorf("read the state: %v", p))
+			err = markAsDamage(fmt.Errorf("read the state: %v", p))
 		}
 	}()
 	return read()

@@ -90,34 +90,36 @@ func (n *Node) checkNotRefused() error {
 	return nil
 }
 
-// contradicts reports whether a request of the leader shows that its log contains entries that differ from
-// those this node has applied, or cannot be verified. If so, it answers the request with an error.
+// rejectOtherHistory answers a leader's request with an error if the leader may have another history than this node.
+// That is so if its entries differ from those applied here, or if its snapshot cannot be verified. It reports whether
+// it has answered.
 //
 // Invariant: the node gives its state up only if a majority has accepted the leader's log without this node. Votes do
 // not show that: one machine of a test copy can win them, because a candidate names only its last entry. A leader that
 // has committed nothing since its start has no such majority yet.
-func (t *peerTransport) contradicts(rpc raft.RPC) bool {
-	why := t.node.compareLogs(rpc.Command)
-	if why == "" {
+func (t *peerTransport) rejectOtherHistory(rpc raft.RPC) bool {
+	difference := t.node.compareLogs(rpc.Command)
+	if difference == "" {
 		return t.rejectUnverifiedSnapshot(rpc)
 	}
 	if rpc.Reader != nil {
 		// Skip the snapshot's content, which precedes the next request. A read error ends the connection anyway.
 		_, _ = io.Copy(io.Discard, rpc.Reader)
 	}
-	rpc.Respond(nil, fmt.Errorf("%w (%s)", ErrDiverged, why))
+	rpc.Respond(nil, fmt.Errorf("%w (%s)", ErrDiverged, difference))
 	if leader, unconfirmed := leaderOf(rpc.Command); unconfirmed {
-		t.node.log.Error().Str("difference", why).Msgf("%s and %s are from different times or copies of the store. "+
-			"Nothing was changed. Stop the one that is from a snapshot or a test, and restart the other metadata "+
-			"servers", leader, t.node.cfg.ID)
+		t.node.log.Error().Str("difference", difference).Msgf(
+			"%s and %s are from different times or copies of the store. Nothing was changed. Stop the one that is "+
+				"from a snapshot or a test, and restart the other metadata servers", leader, t.node.cfg.ID)
 		return true
 	}
-	t.node.Diverge(wentBack + ": " + why)
+	t.node.Diverge(wentBack + ": " + difference)
 	return true
 }
 
-// rejectUnverifiedSnapshot answers with an error if a snapshot cannot be compared with the state that it would replace,
-// and comes from a leader without a majority. It reports whether it has answered. The leader sends the snapshot again.
+// rejectUnverifiedSnapshot protects this node's state from a snapshot of another copy of the store. It rejects a
+// snapshot if the two histories cannot be compared, and no majority has confirmed the leader yet. It reports whether it
+// has answered the request. The leader sends the snapshot again later.
 func (t *peerTransport) rejectUnverifiedSnapshot(rpc raft.RPC) bool {
 	req, isSnapshot := rpc.Command.(*raft.InstallSnapshotRequest)
 	if !isSnapshot || req.Term < t.node.raft.CurrentTerm() {

@@ -26,8 +26,10 @@ func (n *Node) electable(last uint64) bool {
 	return known && last >= acknowledged
 }
 
-// rejectElection refuses a vote or pre-vote for a candidate that may lack acknowledged changes, a pre-vote that would
-// disturb this node's own slow election, and a transfer of leadership (TimeoutNow) if this node may lack such changes.
+// rejectElection keeps a node from becoming leader if it may lack acknowledged changes. It refuses votes and pre-votes
+// for such a candidate. It refuses a transfer of leadership (TimeoutNow) if this node is such a node. It also refuses a
+// pre-vote that would disturb this node's own slow election.
+//
 // It reports whether it has answered the request. Otherwise raft must get the request.
 func (n *Node) rejectElection(rpc raft.RPC) bool {
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.cfg.ID)}

@@ -20,16 +20,16 @@ type Group struct {
 
 // Group returns the group as far as this node knows it. It may be behind.
 func (n *Node) Group() (Group, error) {
-	m, err := n.readState()
+	stored, err := n.readState()
 	if err != nil {
 		return Group{}, err
 	}
 	leader := n.leaderID()
 	return Group{
-		Fresh:   m.fresh() && leader == "",
+		Fresh:   stored.fresh() && leader == "",
 		Leader:  string(leader),
 		Term:    n.raft.CurrentTerm(),
-		Applied: m.applied,
+		Applied: stored.applied,
 		Members: n.Roles(),
 	}, nil
 }

@@ -24,20 +24,20 @@ func (n *Node) stallLoop() {
 	lastProgress := n.watchDisk()
 	var logged bool
 	for range ticks.Every(n.ctx, watch.interval) {
-		tookBefore := watch.elapsed
-		// took is for how long the present write has been seen running, or 0 without one.
-		took := watch.check(n.logs.age(), n.logs.writing.Load())
-		if took == 0 && tookBefore >= n.cfg.StallSilence { // a slow write has ended
+		previousAge := watch.elapsed
+		// writeAge is for how long the present write has been seen running, or 0 without one.
+		writeAge := watch.check(n.logs.age(), n.logs.writing.Load())
+		if writeAge == 0 && previousAge >= n.cfg.StallSilence { // a slow write has ended
 			n.noteProgress(time.Now())
 		}
 		if synced := n.logs.votes.slowProgress.Load(); synced != nil {
 			n.noteProgress(*synced)
 		}
-		hanging := took // the time without progress
-		if took > 0 {
+		hanging := writeAge // the time without progress
+		if writeAge > 0 {
 			progress := lastProgress()
 			n.noteProgress(progress)
-			hanging = diskprogress.Silence(took, time.Since(progress))
+			hanging = diskprogress.Silence(writeAge, time.Since(progress))
 		}
 		isStalled := hanging >= n.cfg.StallSilence
 		isMuted := isStalled && !n.alone()

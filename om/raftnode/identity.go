@@ -105,20 +105,21 @@ func (n *Node) saveIdentity() error {
 	return nil
 }
 
-// keepIdentityNoted returns a function for fsm.advanced. It writes a new identity before the entry that brought it
-// counts as applied, so that no crash can make the node forget an identity that it has acted on.
-func (n *Node) keepIdentityNoted() func() {
-	var noted Identity
+// identitySaver returns the function for fsm.advanced, which saves the node's identity whenever it has changed. The
+// function runs before an entry counts as applied. So no crash can make the node forget an identity that it has acted
+// on.
+func (n *Node) identitySaver() func() {
+	var saved Identity
 	return func() {
 		identity := n.Identity()
-		if identity == noted {
+		if identity == saved {
 			return
 		}
 		if err := n.saveIdentity(); err != nil {
 			n.log.Warn().Err(err).Msg("could not write the cluster's id, will retry")
 			return
 		}
-		noted = identity
+		saved = identity
 	}
 }
 

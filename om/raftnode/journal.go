@@ -41,15 +41,16 @@ type journalLog struct {
 	bytes   *atomic.Int64 // see Node.logBytes
 }
 
-// StoreLogs writes the entries to the journal as one record.
+// StoreLogs writes the entries to the journal as one record, and then to the log in memory. It wakes baseLoop if the
+// journal asks for a new base.
 func (j journalLog) StoreLogs(logs []*raft.Log) error {
 	record := encodeRecord(logs)
 	j.bytes.Add(int64(len(record)))
-	due, err := j.journal.Append(logs[len(logs)-1].Index, record)
+	needsNewBase, err := j.journal.Append(logs[len(logs)-1].Index, record)
 	if err != nil {
 		return err
 	}
-	if due {
+	if needsNewBase {
 		select {
 		case j.baseDue <- struct{}{}:
 		default:
@@ -99,23 +100,23 @@ var errAheadOfJournal = errors.New("the metadata database is ahead of the journa
 
 // openJournal brings the table to the end of the journal, and lets raft begin there with this node as the only raft
 // member.
-func (n *Node) openJournal() (m storedState, err error) {
+func (n *Node) openJournal() (stored storedState, err error) {
 	base, last, err := n.cfg.Journal.Bounds()
 	if err != nil {
-		return m, err
+		return stored, err
 	}
-	if err := errors.Join(n.checkNotRefused(), n.openCache(base)); err != nil {
-		return m, err
+	if err := errors.Join(n.checkNotRefused(), n.openOrRebuildTable(base)); err != nil {
+		return stored, err
 	}
 	if newest := n.fsm.db.Newest(); newest > last {
-		return m, fmt.Errorf("%w: the journal ends at entry %d, but the database in %s has rows of entry %d; "+
+		return stored, fmt.Errorf("%w: the journal ends at entry %d, but the database in %s has rows of entry %d; "+
 			"if the disks were put back to an earlier time on purpose, delete that folder",
 			errAheadOfJournal, last, n.cfg.Dir, newest)
 	}
 	appliedBefore := n.fsm.applied.get()
 	term, err := n.replayJournal(last)
 	if err != nil {
-		return m, err
+		return stored, err
 	}
 	if err := n.dropRetiredRequests(base, appliedBefore); err != nil {
 		n.log.Error().Err(err).Msg("could not check the journal of an earlier version, will retry at the next start")
@@ -125,7 +126,7 @@ func (n *Node) openJournal() (m storedState, err error) {
 
 // beginMemoryLog gives raft a log in memory that continues after the entry last. To raft, the journal so far looks like
 // a snapshot, and the first entry makes this node the only voter.
-func (n *Node) beginMemoryLog(last, term uint64) (m storedState, err error) {
+func (n *Node) beginMemoryLog(last, term uint64) (stored storedState, err error) {
 	n.baseDue = make(chan struct{}, 1)
 	log := journalLog{raft.NewInmemStore(), n.cfg.Journal, n.baseDue, &n.logBytes}
 	n.logs = newLogStore(log, &votes{file: noFile{}}, n.cfg.Fatal)
@@ -140,14 +141,14 @@ func (n *Node) beginMemoryLog(last, term uint64) (m storedState, err error) {
 	first := &raft.Log{Index: last + 1, Term: term, Type: raft.LogConfiguration}
 	first.Data = raft.EncodeConfiguration(members)
 	if err := cmp.Or(n.logs.votes.SetUint64([]byte(currentTermKey), term), n.logs.StoreLog(first)); err != nil {
-		return m, err
+		return stored, err
 	}
 	return n.readState()
 }
 
-// openCache opens the table. If the table is older than the journal's base, it is rebuilt from that base
+// openOrRebuildTable opens the table. If the table is older than the journal's base, it is rebuilt from that base
 // or, if that fails, from the previous base.
-func (n *Node) openCache(base uint64) (err error) {
+func (n *Node) openOrRebuildTable(base uint64) (err error) {
 	dir := filepath.Join(n.cfg.Dir, "table")
 	opts := n.cfg.tableOptions()
 	if n.fsm, err = openFSM(dir, opts, n.cfg.Release); err != nil || n.fsm.applied.get() >= base {
@@ -159,7 +160,8 @@ func (n *Node) openCache(base uint64) (err error) {
 		return err
 	}
 	if _, _, err := table.Import(dir, &baseReader{journal: n.cfg.Journal}, opts); err != nil {
-		if _, _, again := table.Import(dir, &baseReader{journal: n.cfg.Journal, previous: true}, opts); again != nil {
+		previous := &baseReader{journal: n.cfg.Journal, previous: true}
+		if _, _, previousErr := table.Import(dir, previous, opts); previousErr != nil {
 			return err
 		}
 		n.log.Error().Err(err).

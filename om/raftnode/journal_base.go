@@ -91,11 +91,11 @@ func (r *baseReader) Read(p []byte) (n int, err error) {
 // MoveToJournal writes the state of the stopped node in dir to an empty journal, as its base. That includes all
 // entries in the log, even unacknowledged ones. Afterwards the node must not run in a group again.
 func MoveToJournal(ctx context.Context, dir string, journal Journal) error {
-	return withStores(dir, func(n *Node, m storedState) error {
+	return withStores(dir, func(n *Node, stored storedState) error {
 		if err := n.checkNotRefused(); err != nil {
 			return err
 		}
-		for i := max(m.applied+1, m.first); i <= m.last; i++ {
+		for i := max(stored.applied+1, stored.first); i <= stored.last; i++ {
 			l := new(raft.Log)
 			if err := n.logs.GetLog(i, l); err != nil {
 				return err

@@ -38,16 +38,16 @@ func (n *Node) Changes(reader string, index, term uint64) (changes []byte, last,
 	return n.ChangesUpTo(reader, index, term, applied, appliedTerm)
 }
 
-// ChangesUpTo returns the next log entries for a backup that ends with the entry (index, term), at most up to the entry
-// (applied, appliedTerm), which must have been applied. last and lastTerm identify the last returned entry. The error
-// is ErrNoChanges if the log does not continue that backup.
+// ChangesUpTo returns the next log entries for an incremental backup. The backup ends with the entry (index, term) so
+// far. The result goes no further than the entry (applied, appliedTerm), which must have been applied. last and
+// lastTerm identify the last returned entry. The error is ErrNoChanges if the log does not continue that backup.
 func (n *Node) ChangesUpTo(reader string, index, term, applied, appliedTerm uint64) (
 	changes []byte, last, lastTerm uint64, err error) {
 	// logs[0] must be the backup's last entry, and is only compared. The changes are the entries after it. If there are
 	// none, the log is not read, and a stand-in for the applied entry is compared.
 	logs := []*raft.Log{{Index: applied, Term: appliedTerm}}
 	if index < applied {
-		if logs, err = n.entries(index, applied); err != nil {
+		if logs, err = n.entriesForBackup(index, applied); err != nil {
 			return nil, 0, 0, err
 		}
 	}
@@ -67,17 +67,17 @@ func (n *Node) ChangesUpTo(reader string, index, term, applied, appliedTerm uint
 	return changes, logs[len(logs)-1].Index, logs[len(logs)-1].Term, nil
 }
 
-// entries returns consecutive entries from first on. It stops after last, at one that the log lacks, or when those
-// after the first would not fit into a record.
-func (n *Node) entries(first, last uint64) (logs []*raft.Log, err error) {
+// entriesForBackup reads the log entries from first to last for a backup. It stops early at a gap in the log, or when
+// the entriesForBackup exceed maxChanges bytes. The backup has the first entry already, so its size does not count.
+func (n *Node) entriesForBackup(first, last uint64) (logs []*raft.Log, err error) {
 	const headerBytes = 4 * binary.MaxVarintLen64 // of an entry in a record, at most; see encodeRecord
 	size := 0
 	for first <= last {
-		found, err := n.someEntries(first)
-		if err != nil || len(found) == 0 {
+		batch, err := n.readBatch(first)
+		if err != nil || len(batch) == 0 {
 			return logs, err
 		}
-		for _, l := range found {
+		for _, l := range batch {
 			if len(logs) > 0 { // the first entry is only compared, and not sent
 				size += headerBytes + len(l.Data)
 			}
@@ -91,8 +91,8 @@ func (n *Node) entries(first, last uint64) (logs []*raft.Log, err error) {
 	return logs, nil
 }
 
-// someEntries returns one or more consecutive entries from an index on, or nothing if the log lacks that entry.
-func (n *Node) someEntries(index uint64) ([]*raft.Log, error) {
+// readBatch returns one or more consecutive entries from an index on, or nothing if the log lacks that entry.
+func (n *Node) readBatch(index uint64) ([]*raft.Log, error) {
 	if n.cfg.Journal != nil {
 		return journalEntries(n.cfg.Journal, index)
 	}

@@ -42,8 +42,8 @@ func (s *logStore) recordReached(index uint64) error {
 // reached returns the highest index that recordReached has recorded, or 0.
 func (s *logStore) reached() (uint64, error) { return s.votes.GetUint64([]byte(reachedKey)) }
 
-// checkNotTruncated returns ErrCorruptLog if the last segment is shorter than size, unless only unused space is
-// missing. It reports whether the segment is shorter.
+// checkNotTruncated returns ErrCorruptLog if entries may have been cut off the last segment. size is the size that the
+// file should have. short reports whether the file is smaller. That is no error if only unused space is missing.
 //
 // Invariant: a segment is allocated in its full size before its first write. So a torn write never shortens the file.
 func checkNotTruncated(path string, size uint32) (short bool, err error) {

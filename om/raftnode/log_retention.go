@@ -71,53 +71,54 @@ func (f *followers) answering() map[raft.ServerID]uint64 {
 // Invariant: only entries up to the checkpoint are deleted, and never the last one. An empty log would not show whether
 // an exported snapshot is too old.
 func (n *Node) trimLog() error {
-	m, err := n.readState()
+	stored, err := n.readState()
 	trailing := max(1, n.cfg.TrailingLogs)
-	if err != nil || m.last <= trailing {
+	if err != nil || stored.last <= trailing {
 		return err
 	}
-	keep := min(m.checkpoint, m.last-trailing) + 1 // the index of the first entry that stays
+	firstKept := min(stored.checkpoint, stored.last-trailing) + 1
 	// With a Journal, the log is in memory, and nobody reads it.
 	if n.cfg.Journal == nil {
-		wanted, err := n.oldestWanted()
+		wanted, err := n.firstIndexToKeep()
 		if err != nil {
 			return err
 		}
-		keep = min(keep, wanted)
+		firstKept = min(firstKept, wanted)
 	}
-	if keep <= m.first {
+	if firstKept <= stored.first {
 		return nil
 	}
 	if n.cfg.Journal == nil {
 		// The receivers of snapshots compare their history with these terms. A failure does not stop the deletion,
 		// because a full disk needs the space.
-		if err := n.recordTerms(m.first, keep-1); err != nil {
+		if err := n.recordTerms(stored.first, firstKept-1); err != nil {
 			n.log.Warn().Err(err).Msg("could not record the terms of deleted log entries")
 		}
 	}
-	return n.cache.DeleteRange(m.first, keep-1)
+	return n.cache.DeleteRange(stored.first, firstKept-1)
 }
 
-// oldestWanted returns the first entry that is worth keeping for others, within the limits in bytes.
-func (n *Node) oldestWanted() (uint64, error) {
-	files, err1 := logFiles(filepath.Join(n.cfg.Dir, "log"))
-	free, err2 := freeBytes(n.cfg.Dir)
+// firstIndexToKeep returns the index from which the log is kept, so that other raft members can catch up without a
+// snapshot.
+func (n *Node) firstIndexToKeep() (uint64, error) {
+	files, listErr := logFiles(filepath.Join(n.cfg.Dir, "log"))
+	free, spaceErr := freeBytes(n.cfg.Dir)
 	var tableBytes uint64
-	err3 := n.fsm.use(func(db *table.DB) error {
+	tableErr := n.fsm.use(func(db *table.DB) error {
 		tableBytes = db.Size()
 		return nil
 	})
 	for _, f := range files { // the space that would be free without the log
 		free += f.bytes
 	}
-	// A log of a fraction of the table's size is always kept, so that a member that was off needs no snapshot. For a
-	// follower that answers, the log may grow further, back to the index limit. Both leave most of the space free.
-	wanted := oldestWithin(files, min(tableBytes/keptShare, free/freeShare))
-	limit := oldestWithin(files, min(max(tableBytes, catchUpBytes), free/freeShare))
-	for _, last := range n.trans.followers.answering() {
-		wanted = min(wanted, max(last, limit)) // raft reads the member's last entry too, for its term
+	// Always keep a fraction of the table's size, for members that are down. Keep more for a follower that answers
+	// but lags. Both limits leave most of the space free.
+	keepFrom := oldestWithin(files, min(tableBytes/keptShare, free/freeShare))
+	oldestAllowed := oldestWithin(files, min(max(tableBytes, catchUpBytes), free/freeShare))
+	for _, followerEnd := range n.trans.followers.answering() {
+		keepFrom = min(keepFrom, max(followerEnd, oldestAllowed)) // raft needs the term of that last entry
 	}
-	return wanted, errors.Join(err1, err2, err3)
+	return keepFrom, errors.Join(listErr, spaceErr, tableErr)
 }
 
 // logFile is a segment of raft-wal.

@@ -184,7 +184,8 @@ func (s *logStore) verify(goOn func() bool) error {
 		}
 		if errors.Is(err, ErrCorruptLog) || isEnvironmentError(err) {
 			return err
-		} // other errors: the record was removed in the meantime
+		}
+		// Any other error means that the record was deleted in the meantime.
 	}
 	return nil
 }

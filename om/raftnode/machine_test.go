@@ -33,7 +33,7 @@ func TestDamageTells(t *testing.T) {
 		{fmt.Errorf("open 1.sst: %v", syscall.EACCES), false},
 		{fmt.Errorf("failed to get last log at index 7: %v", &fs.PathError{Op: "open", Path: "7.wal", Err: syscall.EMFILE}), false},
 	} {
-		if got := errors.Is(damage(c.err), ErrDamaged); got != c.damaged {
+		if got := errors.Is(markAsDamage(c.err), ErrDamaged); got != c.damaged {
 			t.Errorf("%v: damaged is %t", c.err, got)
 		}
 		if got := errors.Is(recoverFaults(func() error { panic(c.err) }), ErrDamaged); got != c.damaged {

@@ -133,14 +133,14 @@ func Open(cfg Config) (*Node, error) {
 }
 
 func (n *Node) open() error {
-	m, err := n.openStores()
+	stored, err := n.openStores()
 	if err != nil {
 		return err
 	}
-	if m.empty() {
+	if stored.empty() {
 		err = n.begin()
 	} else {
-		err = n.meetPeers(m)
+		err = n.meetPeers(stored)
 	}
 	if err != nil {
 		return err
@@ -170,7 +170,7 @@ func (n *Node) begin() (err error) {
 
 // meetPeers checks that a stored state may be used and belongs to the cluster of the peers. It runs before the peers
 // can reach the node.
-func (n *Node) meetPeers(m storedState) error {
+func (n *Node) meetPeers(stored storedState) error {
 	// Either the table or the identity file may lack the identity, so each is completed from the other.
 	n.loadIdentity()
 	if err := errors.Join(n.saveIdentity(), n.checkNotRefused()); err != nil || n.cfg.MeetPeers == nil {
@@ -180,17 +180,17 @@ func (n *Node) meetPeers(m storedState) error {
 	if err != nil {
 		return err
 	}
-	if hasLeader || m.fresh() {
+	if hasLeader || stored.fresh() {
 		return nil
 	}
 	// The group may be starting from older copies of its disks. A term of its own tells the histories apart.
-	return n.raiseTerm(m)
+	return n.raiseTerm(stored)
 }
 
 // openStores locks the directory, opens log, checkpoint and table, and checks that they are
 // consistent. The caller closes them, also after an error.
 func (n *Node) openStores() (storedState, error) {
-	m, err := n.tryStores()
+	m, err := n.tryOpenStores()
 	if err == nil {
 		return m, nil
 	}
@@ -201,53 +201,53 @@ func (n *Node) openStores() (storedState, error) {
 	return m, err
 }
 
-// tryStores locks the directory, opens log, checkpoint and table, and checks that they fit together. A full disk may
-// cause ErrDamaged here, which openStores corrects.
-func (n *Node) tryStores() (m storedState, err error) {
+// tryOpenStores locks the directory, opens log, checkpoint and table, and checks that they fit together. A full disk
+// may cause ErrDamaged here, which openStores corrects.
+func (n *Node) tryOpenStores() (stored storedState, err error) {
 	if n.lock, err = lockDir(n.cfg.Dir); err != nil {
-		return m, err
+		return stored, err
 	}
 	n.lock.Watch(dirlock.End) // ends the process if the lock file is replaced
 	if err := CheckNotRestoring(n.cfg.Dir); err != nil {
-		return m, err
+		return stored, err
 	}
 	if err := checkNotesReadable(n.cfg.Dir); err != nil {
-		return m, err
+		return stored, err
 	}
 	if err := claim(n.cfg.Dir, n.cfg.ID); err != nil {
-		return m, err
+		return stored, err
 	}
 	if n.cfg.Journal != nil {
 		return n.openJournal()
 	}
 	segment := min(n.cfg.SegmentBytes, int(n.cfg.largestFile()))
 	if n.logs, err = openLogStore(filepath.Join(n.cfg.Dir, "log"), segment, n.cfg.Fatal); err != nil {
-		return m, damage(err)
+		return stored, markAsDamage(err)
 	}
 	n.logs.log = n.log
 	if n.cfg.wrapLog != nil {
 		n.logs.writer = n.cfg.wrapLog(n.logs.writer)
 	}
 	if n.snaps, err = openSnapshots(filepath.Join(n.cfg.Dir, "snapshot"), n.logs); err != nil {
-		return m, damage(err)
+		return stored, markAsDamage(err)
 	}
 	err = recoverFaults(func() (err error) {
 		n.fsm, err = openFSM(filepath.Join(n.cfg.Dir, "table"), n.cfg.tableOptions(), n.cfg.Release)
 		return err
 	})
 	if err != nil {
-		return m, damage(err)
+		return stored, markAsDamage(err)
 	}
 	n.fsm.snaps = n.snaps
 	n.snaps.fsm = n.fsm
 	n.fsm.changed = n.cfg.Changed
 	if err := n.snaps.check(n.fsm.applied.get(), n.fsm.db.Newest()); err != nil {
-		return m, damage(err)
+		return stored, markAsDamage(err)
 	}
-	if err := recoverFaults(func() (err error) { m, err = n.readStateWithLastTerm(); return err }); err != nil {
-		return m, damage(err)
+	if err := recoverFaults(func() (err error) { stored, err = n.readStateWithLastTerm(); return err }); err != nil {
+		return stored, markAsDamage(err)
 	}
-	return m, m.checkComplete()
+	return stored, stored.checkComplete()
 }
 
 // startRaft starts raft. raft panics on a log record that it cannot read, which becomes an
@@ -256,7 +256,7 @@ func (n *Node) startRaft() (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			if e, ok := p.(error); ok {
-				err = damage(fmt.Errorf("raft cannot read its log: %w", e))
+				err = markAsDamage(fmt.Errorf("raft cannot read its log: %w", e))
 				return
 			}
 			panic(p)
@@ -266,7 +266,7 @@ func (n *Node) startRaft() (err error) {
 	if n.cache, err = raft.NewLogCache(cachedEntries, n.logs); err != nil {
 		return err
 	}
-	n.fsm.advanced = n.keepIdentityNoted()
+	n.fsm.advanced = n.identitySaver()
 	n.fsm.failed = n.cfg.TableFailed
 	rc := n.cfg.raftConfig(n.notify)
 	if n.cfg.Bootstrap {
@@ -276,7 +276,7 @@ func (n *Node) startRaft() (err error) {
 		}
 	}
 	if n.raft, err = raft.NewRaft(rc, n.fsm, n.cache, &termStore{votes: n.logs.votes}, n.snaps, n.trans); err != nil {
-		return damage(fmt.Errorf("start raft: %w", err))
+		return markAsDamage(fmt.Errorf("start raft: %w", err))
 	}
 	return n.electAlone()
 }

@@ -50,8 +50,9 @@ func eachRequest(tx *table.Txn, release ompb.Release, entry []byte, apply func(*
 // decoding returns some consecutive requests of an entry.
 type decoding func() ([]*ompb.Request, error)
 
-// readAhead decodes requests and reads their rows on another goroutine, for which the result waits. A panic there, such
-// as badger's at a damaged file, becomes an error: a replay at the start must be able to report it.
+// readAhead starts a goroutine that decodes requests and reads their rows. The returned function waits for that
+// goroutine, and returns the requests. badger panics at a damaged file. Such a panic becomes an error, so that a replay
+// at the start can report it.
 func readAhead(tx *table.Txn, release ompb.Release, level uint32, bodies [][]byte) decoding {
 	var reqs []*ompb.Request
 	var err error

@@ -54,16 +54,16 @@ func Inspect(dir string) (p Position, err error) {
 	return p, err
 }
 
-// lastMembers returns the voters, and whether the group has removed this node. The node may not have learned that
-// the entry with these raft members is committed.
-func (n *Node) lastMembers(m storedState) (voters []string, removed bool, err error) {
+// lastMembers returns the voters of the newest membership in the table or the log, even if it is not known to be
+// committed. removed says that this node is not in that membership.
+func (n *Node) lastMembers(stored storedState) (voters []string, removed bool, err error) {
 	var members raft.Configuration
 	err = n.fsm.view(func(tx *table.Txn) error {
 		members, _ = configuration(tx)
 		return nil
 	})
 	// The entries that the table lacks may have a newer membership.
-	for i := max(m.applied+1, m.first); i <= m.last && err == nil; i++ {
+	for i := max(stored.applied+1, stored.first); i <= stored.last && err == nil; i++ {
 		var l raft.Log
 		if err = n.logs.GetLog(i, &l); err == nil && l.Type == raft.LogConfiguration {
 			members = raft.DecodeConfiguration(l.Data)
@@ -85,7 +85,7 @@ func (n *Node) lastMembers(m storedState) (voters []string, removed bool, err er
 // The node leads alone after its next start, with a new Identity.
 func Recover(dir string, now time.Time) error {
 	var id string
-	err := withStores(dir, func(n *Node, m storedState) error {
+	err := withStores(dir, func(n *Node, stored storedState) error {
 		id = n.cfg.ID
 		// These files make Open refuse the state. With a recovery, the operator accepts the state all the same.
 		for _, objection := range []string{refusedFile, divergedFile} {
@@ -93,7 +93,7 @@ func Recover(dir string, now time.Time) error {
 				return err
 			}
 		}
-		return n.resume(m, now)
+		return n.appendRecoveryEntries(stored, now)
 	})
 	if err != nil {
 		return err
@@ -114,20 +114,20 @@ func withStores(dir string, use func(*Node, storedState) error) (err error) {
 	} else if err != nil {
 		return err
 	}
-	n := &Node{cfg: offline(dir, id)}
+	n := &Node{cfg: offlineConfig(dir, id)}
 	defer func() { err = errors.Join(err, n.closeStores()) }()
-	m, err := n.openStores()
+	stored, err := n.openStores()
 	if err != nil {
 		return err
 	}
-	if m.empty() {
+	if stored.empty() {
 		return fmt.Errorf("%s has no metadata", dir)
 	}
-	return use(n, m)
+	return use(n, stored)
 }
 
-// offline returns the configuration of a node without peers.
-func offline(dir, id string) Config {
+// offlineConfig returns the configuration of a node without peers.
+func offlineConfig(dir, id string) Config {
 	c := DefaultConfig()
 	c.ID = id
 	c.Dir = dir
@@ -145,11 +145,11 @@ func (n *Node) end(m storedState) (index, term uint64) {
 	return m.checkpoint, n.snaps.checkpoint.Meta.Term
 }
 
-// resume prepares a recovery by appending two entries to the log: a membership with only this node, and ResumeFromCopy,
-// which keeps the ids of the lost history from being used again. Their term is above any that earlier raft members can
-// have reached, so the logs of those never count as newer than this one.
-func (n *Node) resume(m storedState, now time.Time) error {
-	last, _ := n.end(m)
+// appendRecoveryEntries prepares a recovery by appending two entries to the log. The first makes this node the only
+// member. The second, ResumeFromCopy, keeps the ids of the lost history from being used again. Both get a higher term
+// than the old group can have reached, so no old log counts as newer.
+func (n *Node) appendRecoveryEntries(stored storedState, now time.Time) error {
+	last, _ := n.end(stored)
 	n.loadIdentity()
 	previousRecovery := n.Identity().Recovery
 	// The id of a recovery is its time, but must exceed the ids of all known recoveries even if a clock is wrong.
@@ -161,7 +161,7 @@ func (n *Node) resume(m storedState, now time.Time) error {
 	if err := n.saveIdentity(); err != nil {
 		return err
 	}
-	term := newTerm(m.term, now)
+	term := newTerm(stored.term, now)
 	if err := n.logs.votes.SetUint64([]byte(currentTermKey), term); err != nil {
 		return err
 	}
@@ -181,7 +181,7 @@ func (n *Node) resume(m storedState, now time.Time) error {
 
 // replay starts the node alone until everything in its log is applied and durable.
 func replay(dir, id string) (err error) {
-	n, err := Open(offline(dir, id))
+	n, err := Open(offlineConfig(dir, id))
 	if err != nil {
 		return err
 	}

@@ -65,7 +65,7 @@ func Restore(dir, id string, stream io.Reader, now time.Time, edits ...func(*tab
 			return err
 		}
 	}
-	if err := newCheckpoint(building, id, index, index, term); err != nil {
+	if err := createRaftFiles(building, id, index, index, term); err != nil {
 		return err
 	}
 	if err := Recover(building, now); err != nil {
@@ -104,8 +104,8 @@ func editTables(dir string, index, term uint64, edit func(*table.Txn) error) (ui
 	return index, errors.Join(err, db.Close())
 }
 
-// newCheckpoint writes the other files for an imported table: checkpoint, term and id. The log continues after index.
-func newCheckpoint(dir, id string, tableIndex, index, term uint64) (err error) {
+// createRaftFiles writes the other files for an imported table: checkpoint, term and id. The log continues after index.
+func createRaftFiles(dir, id string, tableIndex, index, term uint64) (err error) {
 	if err := writeID(dir, id); err != nil {
 		return err
 	}

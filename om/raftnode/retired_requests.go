@@ -15,15 +15,16 @@ var errRetired = errors.New(`the log has a step of "ozone admin revoke" that onl
 // journalCheckedFile in the directory says that the table can be built again from the journal by this version.
 const journalCheckedFile = "journal-checked"
 
-// dropRetiredRequests writes a new base if the journal has a retired request: one that an earlier version has applied
-// to the table, and that this version cannot replay. Otherwise a lost table could not be rebuilt, perhaps months after
-// the upgrade. base and applied are the indexes of the journal's base and of the table.
+// dropRetiredRequests keeps the journal replayable after an upgrade. The journal may have a retired request, which only
+// an earlier version can apply. A lost table could then not be rebuilt. So a new base is written, which replaces those
+// entries. A marker file limits the check to one start. base and applied are the indexes of the journal's base and of
+// the table.
 func (n *Node) dropRetiredRequests(base, applied uint64) error {
 	marker := filepath.Join(n.cfg.Dir, journalCheckedFile)
 	if _, err := os.Stat(marker); err == nil {
 		return nil
 	}
-	err := n.decodeJournal(base, applied)
+	err := n.checkJournalDecodes(base, applied)
 	if errors.Is(err, errRetired) {
 		err = n.fsm.writeBase(n.ctx, n.cfg.Journal)
 	}
@@ -33,8 +34,9 @@ func (n *Node) dropRetiredRequests(base, applied uint64) error {
 	return os.WriteFile(marker, nil, 0o600) // if the file is lost, the next start only checks again
 }
 
-// decodeJournal returns the first error of decoding the entries that follow one index, at least up to another.
-func (n *Node) decodeJournal(after, last uint64) error {
+// checkJournalDecodes checks that this version can decode the journal's entries from after+1 to last. It reads whole
+// batches, so it may check some later entries too.
+func (n *Node) checkJournalDecodes(after, last uint64) error {
 	for after < last {
 		logs, err := journalEntries(n.cfg.Journal, after+1)
 		if err != nil || len(logs) == 0 {

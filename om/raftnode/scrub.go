@@ -69,25 +69,25 @@ func (n *Node) evictLog() {
 	}
 }
 
-// Scrub verifies the files of the table, the log and the Journal now, using at most half of the disk's
-// time for the table and the log. Damage to the table or to needed entries terminates the process (but
-// see hasOnlyCopy). Other damage is returned, with the severity NOTE if it was repaired.
-func (n *Node) Scrub() (damage []*ompb.Finding, err error) {
+// Scrub verifies the files of the table, the log and the Journal now. For the table and the log, it uses at most half
+// of the disk's time. Damage to the table or to needed entries terminates the process (but see hasOnlyCopy). Other
+// damage is returned as findings, with the severity NOTE if it was repaired.
+func (n *Node) Scrub() (findings []*ompb.Finding, err error) {
 	add := func(severity ompb.Finding_Severity, text string) {
-		damage = append(damage, &ompb.Finding{Severity: severity, Text: text})
+		findings = append(findings, &ompb.Finding{Severity: severity, Text: text})
 	}
 	// Reading repairs some damage without an error, which only these two counters show.
-	dropped := n.logs.dropped.Load()
-	rewritten := n.rewrittenTables()
+	droppedBefore := n.logs.dropped.Load()
+	rewrittenBefore := n.rewrittenTables()
 	if err = n.scrub(shortRestFactor); err == nil {
 		err = n.verifyStart()
 	} else if n.isFatal(err) {
 		return nil, err
 	}
-	if n.rewrittenTables() > rewritten {
+	if n.rewrittenTables() > rewrittenBefore {
 		add(ompb.Finding_NOTE, "a table was damaged on the disk, and is written again")
 	}
-	if n.logs.dropped.Load() != dropped {
+	if n.logs.dropped.Load() != droppedBefore {
 		add(ompb.Finding_NOTE, "the log had a damaged entry, which the metadata database no longer needs")
 	}
 	err = n.blameBadSector(err)
@@ -105,33 +105,33 @@ func (n *Node) Scrub() (damage []*ompb.Finding, err error) {
 	}
 	if id, _ := readID(n.cfg.Dir); id != n.cfg.ID {
 		if err := writeID(n.cfg.Dir, n.cfg.ID); err != nil {
-			return damage, err
+			return findings, err
 		}
 		add(ompb.Finding_NOTE, idFile+" was damaged, and is written again")
 	}
 	if n.cfg.Journal != nil {
 		more, err := n.cfg.Journal.Scrub()
-		return append(damage, more...), err
+		return append(findings, more...), err
 	}
 	if repaired, err := n.logs.votes.scrub(); err != nil {
 		add(ompb.Finding_WARNING, "the file of votes is damaged: "+err.Error())
 	} else if repaired {
 		add(ompb.Finding_NOTE, "the file of votes was damaged, and is written again")
 	}
-	return damage, nil
+	return findings, nil
 }
 
 // Failed reports whether the table is damaged or closed, so that this om can answer nothing any more.
 func (n *Node) Failed() bool { return n.fsm.use((*table.DB).Err) != nil }
 
-// scrub makes one pass over the table and the log. It reports damage before it returns the error. rest is a
-// factor: the scrub pauses that many times as long as it has read.
-func (n *Node) scrub(rest time.Duration) (err error) {
+// scrub verifies the table and the log once, reports any damage, and returns it as an error. restFactor limits the load
+// on the disk: with 3, each second of reading is followed by a pause of three seconds.
+func (n *Node) scrub(restFactor time.Duration) (err error) {
 	began := time.Now()
 	throttle := func() (goOn bool) {
 		if took := time.Since(began); took > 10*time.Millisecond {
 			// The limit keeps a process that was frozen for hours from resting even longer.
-			ticks.Sleep(n.ctx, rest*min(took, time.Minute))
+			ticks.Sleep(n.ctx, restFactor*min(took, time.Minute))
 			began = time.Now()
 		}
 		return n.ctx.Err() == nil

@@ -128,9 +128,9 @@ func (n *Node) rpcAddress(id raft.ServerID) string {
 	return cmp.Or(n.contacts.get(id).rpc, n.cfg.peer(id).RPCAddress)
 }
 
-// RecordAddresses writes the current addresses of the raft members to the log if they have changed. A member that
-// starts with new settings finds the others there, which may still have their old addresses. Only the leader
-// does this.
+// RecordAddresses writes the new address of a voter to the log, for one voter in each call. Only the leader does this.
+// A member that starts with new settings can then find the others through its log, even if they still have their old
+// addresses.
 func (n *Node) RecordAddresses(ctx context.Context) error {
 	for _, s := range n.raft.GetConfiguration().Configuration().Servers {
 		current := n.sentAddress(s.ID)

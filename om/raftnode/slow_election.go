@@ -53,7 +53,7 @@ func (n *Node) noteFollowerWrite(began time.Time) {
 // rival would make those votes void.
 //
 // Invariant: if the pre-votes of two slow nodes with equal logs cross, only one node stands for election. The node with
-// the higher id has either suspended its timeout and refuses here, or finds the rival in beforeOwnVote.
+// the higher id has either suspended its timeout and refuses here, or finds the rival in decideToStand.
 func (n *Node) admitPreVote(req *raft.RequestPreVoteRequest) bool {
 	n.campaign.mu.Lock()
 	defer n.campaign.mu.Unlock()
@@ -63,7 +63,7 @@ func (n *Node) admitPreVote(req *raft.RequestPreVoteRequest) bool {
 	hasPrecedence := string(req.ID) < n.cfg.ID
 	isEqualRival := req.Term > n.raft.CurrentTerm() && req.LastLogIndex == n.raft.LastIndex()
 	if hasPrecedence && isEqualRival {
-		n.campaign.rivalAskedAt = time.Now() // makes beforeOwnVote yield to the sender
+		n.campaign.rivalAskedAt = time.Now() // makes decideToStand yield to the sender
 	}
 	return true
 }
@@ -89,14 +89,15 @@ func (n *Node) suspendLocked() {
 	}
 }
 
-// beforeOwnVote is called when a peer has granted the pre-vote that this node requested at the time asked, and before
-// raft learns of that. It reports whether the node stands for election. On slow disks, the node yields to a rival with
-// precedence that has asked at about the same time. A rival that cannot win asks only once in an election timeout, so a
-// later attempt of this node succeeds.
-func (n *Node) beforeOwnVote(asked time.Time) (stands bool) {
+// decideToStand decides whether this node goes on from a granted pre-vote to a real election. It runs before raft sees
+// the grant. askedAt is when this node requested the pre-vote.
+//
+// On slow disks, the node yields if a rival with precedence has asked at about the same time. This cannot block the
+// node for good: a rival that cannot win asks only once in an election timeout.
+func (n *Node) decideToStand(askedAt time.Time) (stands bool) {
 	n.campaign.mu.Lock()
 	// The pre-votes have crossed if the rival has asked after this node, or shortly before.
-	crossingBegins := asked.Add(-n.cfg.ElectionTimeout / 4)
+	crossingBegins := askedAt.Add(-n.cfg.ElectionTimeout / 4)
 	stands = !n.hasSlowDisks() || n.campaign.rivalAskedAt.Before(crossingBegins)
 	if stands {
 		// raft is about to start its election timer, and then to wait for the disk.

@@ -28,15 +28,15 @@ const (
 // checkpointLoop limits the replay after a crash: whenever a checkpoint is due, it makes the table durable and shortens
 // the log. Every second, it records how far the log has reached.
 func (n *Node) checkpointLoop() {
-	last := activity{at: time.Now()}
-	spoolDue := time.Now().Add(spoolKept)
+	atCheckpoint := activity{at: time.Now()}
+	dropSpoolAt := time.Now().Add(spoolKept)
 	var retryAt time.Time
 	retries := ticks.Backoff{First: checkpointTick, Longest: longestCheckpointRetry}
 	for range ticks.Every(n.ctx, checkpointTick) {
 		now := n.activity()
 		// The spool is the last export for a follower, which is kept for a while in case the transfer is repeated.
-		if now.at.After(spoolDue) {
-			spoolDue = now.at.Add(spoolKept)
+		if now.at.After(dropSpoolAt) {
+			dropSpoolAt = now.at.Add(spoolKept)
 			if err := n.snaps.dropSpool(); err != nil {
 				n.log.Warn().Err(err).Msg("drop snapshot spool")
 			}
@@ -44,12 +44,12 @@ func (n *Node) checkpointLoop() {
 		if err := n.logs.recordReached(now.applied); err != nil {
 			n.log.Warn().Err(err).Msg("could not record the end of the raft log, will retry")
 		}
-		if now.at.Before(retryAt) || !n.isCheckpointDue(last, now) {
+		if now.at.Before(retryAt) || !n.isCheckpointDue(atCheckpoint, now) {
 			continue
 		}
 		switch err := n.Checkpoint(); {
 		case err == nil:
-			last = now
+			atCheckpoint = now
 			retries.Reset()
 			ballast.Keep(n.cfg.Dir) // sets space aside again for a time when the disk is full
 		case n.cfg.Journal != nil && n.fsm.db.Failed():

@@ -40,7 +40,7 @@ type unexported struct {
 func (u *unexported) export(req *raft.InstallSnapshotRequest) error {
 	u.store.spooling.Lock()
 	defer u.store.spooling.Unlock()
-	if err := u.store.freshSpool(); err != nil {
+	if err := u.store.refreshSpool(); err != nil {
 		return err
 	}
 	failpoint.Hit("om/snapshot-before-send")
@@ -59,9 +59,9 @@ func (u *unexported) export(req *raft.InstallSnapshotRequest) error {
 	return nil
 }
 
-// freshSpool exports the table, unless the log still contains all entries after the last export. The
-// caller holds s.spooling.
-func (s *snapshots) freshSpool() error {
+// refreshSpool makes sure that s.spool is an export of the table from which a follower can catch up. The last export is
+// reused if the log still has all later entries. The caller holds s.spooling.
+func (s *snapshots) refreshSpool() error {
 	first, err := s.logs.FirstIndex()
 	if err != nil {
 		return err
@@ -90,8 +90,7 @@ func (s *snapshots) export() (*snapshotFile, error) {
 		return nil, err
 	}
 	defer file.Close()
-	// sparing makes the export fail before it fills the disk.
-	buf := bufio.NewWriterSize(&sparing{file: file}, 1<<20)
+	buf := bufio.NewWriterSize(&spaceLimitedWriter{file: file}, 1<<20)
 	failpoint.Hit("om/snapshot-mid-export")
 	out := &snapshotFile{path: path}
 	err = s.fsm.view(func(tx *table.Txn) error {
@@ -113,13 +112,13 @@ func (s *snapshots) export() (*snapshotFile, error) {
 	return out, nil
 }
 
-// sparing writes to a file, and fails before the file fills the disk.
-type sparing struct {
+// spaceLimitedWriter writes to a file, and fails before the file fills the disk.
+type spaceLimitedWriter struct {
 	file    *os.File
 	written int
 }
 
-func (w *sparing) Write(p []byte) (int, error) {
+func (w *spaceLimitedWriter) Write(p []byte) (int, error) {
 	w.written += len(p)
 	if w.written > minFree/4 { // small exports get a chance on any disk
 		if free, err := freeBytes(w.file.Name()); err != nil || free < minFree {

@@ -46,22 +46,23 @@ const (
 	installingFile = "installing"
 )
 
+// openSnapshots opens the store of checkpoints and snapshots in dir. It deletes the files of interrupted transfers.
 func openSnapshots(dir string, logs *logStore) (*snapshots, error) {
 	if err := atomicfile.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
-	for _, left := range []string{spoolFile, incomingFile} {
-		if err := os.RemoveAll(filepath.Join(dir, left)); err != nil {
+	for _, leftover := range []string{spoolFile, incomingFile} {
+		if err := os.RemoveAll(filepath.Join(dir, leftover)); err != nil {
 			return nil, err
 		}
 	}
 	s := &snapshots{dir: dir, logs: logs}
-	m, err := readCheckpoint(filepath.Join(dir, checkpointFile))
+	saved, err := readCheckpoint(filepath.Join(dir, checkpointFile))
 	if err != nil {
 		return nil, err
 	}
-	if m != nil {
-		s.use(m)
+	if saved != nil {
+		s.use(saved)
 	}
 	return s, nil
 }

@@ -45,19 +45,19 @@ func (m storedState) checkComplete() error {
 }
 
 // readState reads the state from the stores, before raft is started or while it runs.
-func (n *Node) readState() (m storedState, err error) {
-	if m.first, err = n.logs.FirstIndex(); err != nil {
-		return m, err
+func (n *Node) readState() (stored storedState, err error) {
+	if stored.first, err = n.logs.FirstIndex(); err != nil {
+		return stored, err
 	}
-	if m.last, err = n.logs.LastIndex(); err != nil {
-		return m, err
+	if stored.last, err = n.logs.LastIndex(); err != nil {
+		return stored, err
 	}
-	if m.term, err = n.logs.term(); err != nil {
-		return m, err
+	if stored.term, err = n.logs.term(); err != nil {
+		return stored, err
 	}
-	m.checkpoint = n.snaps.index()
-	m.applied = n.fsm.applied.get()
-	return m, nil
+	stored.checkpoint = n.snaps.index()
+	stored.applied = n.fsm.applied.get()
+	return stored, nil
 }
 
 // readStateWithLastTerm also returns the term of the last log entry. The log must not change

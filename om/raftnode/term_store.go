@@ -21,9 +21,9 @@ const (
 //     So a crash cannot leave the new term beside the previous candidate either.
 type termStore struct {
 	*votes
-	storing  ticks.Mutex
-	durable  uint64 // the current term; 0 if unknown
-	voteTerm uint64 // waits for its candidate
+	storing     ticks.Mutex
+	durableTerm uint64 // the current term; 0 if unknown
+	voteTerm    uint64 // waits for its candidate
 }
 
 // SetUint64 returns when the value is durable, except for the term of a vote.
@@ -36,13 +36,13 @@ func (s *termStore) SetUint64(key []byte, value uint64) error {
 		return nil
 	case string(key) != currentTermKey:
 		return s.votes.SetUint64(key, value)
-	case value != 0 && value == s.durable: // the file has this current term already
+	case value != 0 && value == s.durableTerm: // the file has this current term already
 		return nil
 	}
-	s.durable = 0 // after a failed write, the file may have either term
+	s.durableTerm = 0 // after a failed write, the file may have either term
 	err := s.votes.SetUint64(key, value)
 	if err == nil {
-		s.durable = value
+		s.durableTerm = value
 	}
 	return err
 }

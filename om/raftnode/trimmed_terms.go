@@ -54,16 +54,16 @@ func (s *snapshots) trimmedTerms() (spans termSpans) {
 
 // recordTerms adds the terms of the committed entries from first to last, which are still in the log.
 func (n *Node) recordTerms(first, last uint64) error {
-	spans, err := n.termsWith(first, last)
+	spans, err := n.termsUpTo(first, last)
 	if err != nil || spans == nil {
 		return err
 	}
 	return n.snaps.writeTerms(spans)
 }
 
-// termsWith returns the recorded terms of the deleted entries, extended by the terms of the log entries from first to
-// last. It returns nil if those entries may not be committed.
-func (n *Node) termsWith(first, last uint64) (termSpans, error) {
+// termsUpTo returns the terms of all entries up to last. It takes the recorded terms of the deleted entries, and
+// appends those of the log entries from first to last. It returns nil unless those entries are known to be committed.
+func (n *Node) termsUpTo(first, last uint64) (termSpans, error) {
 	applied, term := n.fsm.position()
 	// The entries are known to be committed if they are applied, and the log agrees with the table.
 	if applied < last || !n.logs.hasEntry(applied, term) {
@@ -140,7 +140,7 @@ const originMark = " origin="
 // anything since its start. The receiver needs both to recognise a snapshot from another history.
 func (n *Node) addOrigin(req *raft.InstallSnapshotRequest) error {
 	first, _ := n.logs.FirstIndex()
-	spans, _ := n.termsWith(first, req.LastLogIndex)
+	spans, _ := n.termsUpTo(first, req.LastLogIndex)
 	if spans == nil { // the log is empty, or has just been trimmed
 		spans = n.snaps.trimmedTerms()
 	}

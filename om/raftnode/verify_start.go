@@ -31,7 +31,7 @@ func (n *Node) verifyStart() (err error) {
 			return n.ctx.Err() // nil unless the node is closing
 		}
 	}
-	return damage(err)
+	return markAsDamage(err)
 }
 
 // verifyCheckpoint returns an error unless the file has the checkpoint that is in memory, or a newer one.

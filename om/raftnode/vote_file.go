@@ -111,19 +111,19 @@ func recoverVotes(path string, file io.ReaderAt) (ballot, error) {
 	both := make([]byte, 2*voteCopy)
 	first, firstErr := readBallot(file, 0, both[:voteCopy])
 	second, secondErr := readBallot(file, voteCopy, both[voteCopy:])
-	now := first
+	newest := first
 	switch {
 	case firstErr != nil && secondErr != nil:
 		return ballot{}, noVote(path, firstErr, secondErr)
 	case firstErr != nil:
-		now = second
+		newest = second
 	case secondErr == nil && second.Writes > first.Writes:
-		now = second
+		newest = second
 	}
 	if !bytes.Equal(both[:voteCopy], both[voteCopy:]) { // even with equal Writes: one may be from a failed write
-		return now, replaceVotes(path, now)
+		return newest, replaceVotes(path, newest)
 	}
-	return now, nil
+	return newest, nil
 }
 
 // noVote returns the error about two bad copies. It is ErrDamaged only if both could be read: an
@@ -201,8 +201,8 @@ func (v *votes) scrub() (repaired bool, err error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	want, err := v.now.encode()
-	has, _ := uncached.ReadFile(v.path)                            // a file that is missing or unreadable differs too
-	if err != nil || bytes.HasPrefix(has, append(want, want...)) { // the file holds the vote twice
+	stored, _ := uncached.ReadFile(v.path)                            // a missing or unreadable file differs too
+	if err != nil || bytes.HasPrefix(stored, append(want, want...)) { // the file holds the vote twice
 		return false, err
 	}
 	// The open file may have been deleted or replaced, so write a new file and open that. If opening

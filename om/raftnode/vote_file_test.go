@@ -216,7 +216,7 @@ func TestNoVoteWithoutAGoodCopy(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = recoverVotes(path, onBadSectors(t, dir, bad...))
-		if err == nil || errors.Is(damage(err), ErrDamaged) {
+		if err == nil || errors.Is(markAsDamage(err), ErrDamaged) {
 			t.Fatalf("unreadable at %d: %v", bad, err)
 		}
 		if strings.Contains(err.Error(), "\n") {

@@ -26,28 +26,29 @@ type keyCopies struct {
 	unusable []*Disk // have an outdated key, or a zeroed sector
 }
 
-// sortKeyCopies classifies each disk's copy of a key file. labelled is the key's checksum in the newest label.
-func sortKeyCopies(name, labelled string, disks []*Disk) keyCopies {
+// classifyKeyCopies groups the disks by the state of their copy of a key file. newestSum is the file's checksum in the
+// newest label, or "" if that label has no such key.
+func classifyKeyCopies(name, newestSum string, disks []*Disk) keyCopies {
 	c := keyCopies{name: name}
 	for _, d := range disks {
 		key, has := d.keys[name]
-		recorded := d.label.Keys[name] // in the disk's own label
+		sumInOwnLabel := d.label.Keys[name]
 		if !has {
-			if recorded != "" {
+			if sumInOwnLabel != "" {
 				c.removed = append(c.removed, d)
 			}
 			continue
 		}
-		sum := checksum(key)
+		fileSum := checksum(key)
 		isZeroed := bytes.HasPrefix(key, []byte{0})
 		switch {
-		case sum == labelled:
+		case fileSum == newestSum:
 			c.current = append(c.current, d)
-		case sum == recorded && labelled == "":
-			continue // the key was removed while this disk was absent, see dropRemovedKeys
+		case fileSum == sumInOwnLabel && newestSum == "":
+			continue // the key was removed while this disk was absent, see setAsideRemovedKeys
 		// The key was changed while this disk was absent. But if the disk has run without the others, its key may be
 		// the newer one.
-		case sum == recorded && !ranApart(d, disks, name):
+		case fileSum == sumInOwnLabel && !ranApart(d, disks, name):
 			c.unusable = append(c.unusable, d)
 		case isZeroed: // key files are text, so the sector is damaged
 			c.unusable = append(c.unusable, d)
@@ -74,17 +75,18 @@ func ranApart(d *Disk, all []*Disk, name string) bool {
 	return true
 }
 
-// chooseKey returns the right content of a key file. labelled is its checksum in the newest label. found reports
-// whether any disk has a usable copy, also if the error says that the copies contradict each other.
-func chooseKey(name, labelled string, disks []*Disk) (key []byte, found bool, err error) {
-	c := sortKeyCopies(name, labelled, disks)
+// chooseKey decides which content of a key file is right, given the copies on the disks. newestSum is the file's
+// checksum in the newest label. found reports whether any disk has a usable copy. If the copies contradict each other,
+// found is true and the error says so.
+func chooseKey(name, newestSum string, disks []*Disk) (key []byte, found bool, err error) {
+	c := classifyKeyCopies(name, newestSum, disks)
 	if len(c.current) > 0 {
 		key = c.current[0].keys[name]
 		return key, true, c.checkUnchanged(key)
 	}
 	// No disk has the recorded key. The operator may have replaced it everywhere, and then the new files must agree.
 	candidates := c.changed(nil)
-	// At most invalid files are left. Pass them on, so that the server that needs the key says what is wrong.
+	// Without a valid new key, fall back to the invalid files. The server that needs the key then says what is wrong.
 	if len(candidates) == 0 {
 		candidates = c.other
 	}

@@ -78,7 +78,7 @@ func (s *Set) enrol(ctx context.Context, disks []*Disk) error {
 		if err := d.Trouble(); err != nil {
 			return fmt.Errorf("%s: %w", d.Path, err)
 		}
-		d.become(d.label.Disk)
+		d.setID(d.label.Disk)
 	}
 	return nil
 }
@@ -169,7 +169,7 @@ func (b firstBase) AddBasePart(index uint64, n int, part []byte, last bool) erro
 // beginJournal writes a new journal to some of the disks, and then writes the labels. The disks must not have a journal
 // yet. If dir is not "", the journal starts with the state of the om in dir.
 func (s *Set) beginJournal(ctx context.Context, disks []*Disk, dir string) error {
-	s.journal = journal{files: map[string]int64{}, tail: logName(1), current: map[*Disk]bool{}}
+	s.journal = journal{fileSizes: map[string]int64{}, tail: logName(1), current: map[*Disk]bool{}}
 	s.auth.state.Journal = nil
 	wanted := min(len(disks), wantedCopies(len(s.auth.state.Members), s.o.Parity))
 	for rest := slices.Clone(disks); len(s.journal.current) < wanted; {
@@ -183,8 +183,8 @@ func (s *Set) beginJournal(ctx context.Context, disks []*Disk, dir string) error
 			return fmt.Errorf("take over the metadata in %s: %w", dir, err)
 		}
 	}
-	s.journal.last = s.journal.base()
-	s.journal.tail = logName(s.journal.last + 1)
+	s.journal.lastIndex = s.journal.base()
+	s.journal.tail = logName(s.journal.lastIndex + 1)
 	// The copies still lack their first log file. Marking them as outdated makes step write that file.
 	clear(s.journal.current)
 	return s.step(ctx, s.auth.draft())
@@ -249,7 +249,7 @@ func CheckNoNewerBackup(folders []string, dir string) error {
 func (s *Set) DropOldOM() {
 	for _, d := range s.InUse() {
 		if d.hasOM {
-			d.start(func() {
+			d.enqueue(func() {
 				for _, name := range []string{"table", "snapshot", "backup", "om.id", "cluster", "log"} {
 					_ = d.root.RemoveAll(filepath.Join(oldOM, name)) // the next start tries again
 				}

@@ -41,11 +41,11 @@ type Disk struct {
 	mu             sync.Mutex
 	id             string        // the member id; "" if the disk is not a member or is not identified yet
 	examined       bool          // the first operation has ended
-	last           chan struct{} // closed when the last operation has ended
+	lastDone       chan struct{} // closed when the last operation has ended
 	used           time.Time     // when a caller last got an answer
 	overdue        int           // operations for which callers have stopped waiting
 	ended          error         // why the folder is not used
-	retry          time.Time     // when to examine the folder again; zero means only after it changes
+	retryAt        time.Time     // when to examine the folder again; zero means only after it changes
 	pause          time.Duration // the delay between a failure and the retry
 	changed        bool
 	capacity, free uint64
@@ -102,19 +102,20 @@ const (
 	untilChanged = false // the folder is examined again only when it changes
 )
 
-// end takes the folder out of use, and closes it once the pending operations have finished.
+// end takes the folder out of use, and closes it once the pending operations have finished. With retry, the folder is
+// examined again after a pause. Only the first call has an effect.
 func (d *Disk) end(why error, retry bool) {
 	d.mu.Lock()
-	first := d.ended == nil
-	if first {
+	isFirstCall := d.ended == nil
+	if isFirstCall {
 		d.ended = why
 		if retry {
-			d.retry = time.Now().Add(d.pause)
+			d.retryAt = time.Now().Add(d.pause)
 		}
 	}
 	d.mu.Unlock()
-	if first {
-		d.start(d.release)
+	if isFirstCall {
+		d.enqueue(d.release)
 	}
 }
 
@@ -128,12 +129,12 @@ func (d *Disk) release() {
 	}
 }
 
-// start runs f after all earlier operations. The channel is closed when f has returned.
-func (d *Disk) start(f func()) <-chan struct{} {
+// enqueue runs f after all earlier operations. The channel is closed when f has returned.
+func (d *Disk) enqueue(f func()) <-chan struct{} {
 	done := make(chan struct{})
 	d.mu.Lock()
-	before := d.last
-	d.last = done
+	before := d.lastDone
+	d.lastDone = done
 	d.mu.Unlock()
 	go func() {
 		defer close(done)
@@ -151,7 +152,7 @@ func (d *Disk) giveUp() {
 	d.overdue++
 	d.mu.Unlock()
 	// Operations run in order, so this one runs when all pending ones have finished.
-	d.start(func() {
+	d.enqueue(func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		d.overdue--

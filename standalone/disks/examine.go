@@ -183,23 +183,23 @@ func (d *Disk) noteStat() {
 // read fills in the label, the keys and the ids of the servers. It goes on after an unreadable file, and returns that
 // error at the end. A missing file is no error.
 func (d *Disk) read() (err error) {
-	read := func(name string) ([]byte, bool) {
+	readFile := func(name string) ([]byte, bool) {
 		content, readErr := sectors.ReadFile(filepath.Join(d.Path, name))
 		if readErr != nil && !errors.Is(readErr, fs.ErrNotExist) {
 			err = readErr
 		}
 		return content, readErr == nil
 	}
-	file, _ := read(labelFile)
+	file, _ := readFile(labelFile)
 	d.label, _ = parseLabel(file)
 	d.labelledAs = d.label.Disk
-	file, _ = read(ListFile)
+	file, _ = readFile(ListFile)
 	if d.label.Store != "" || string(file) == listText {
 		d.others = nil // the folder is the store's, so its entries are not foreign
 	}
 	d.keys = map[string][]byte{}
 	for _, name := range keyFiles() {
-		if key, ok := read(name); ok {
+		if key, ok := readFile(name); ok {
 			d.keys[name] = key
 		}
 	}
@@ -267,9 +267,9 @@ const (
 	longestPause  = time.Hour
 )
 
-// successor returns a new Disk for the same path if d is out of use and the folder is due to be examined
+// renewIfDue returns a new Disk for the same path if d is out of use and the folder is due to be examined
 // again. Otherwise it returns nil.
-func (d *Disk) successor() *Disk {
+func (d *Disk) renewIfDue() *Disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch {
@@ -277,7 +277,7 @@ func (d *Disk) successor() *Disk {
 		return nil
 	case d.changed:
 		return &Disk{Path: d.Path, fs: d.fs, pause: shortestPause}
-	case !d.retry.IsZero() && time.Now().After(d.retry):
+	case !d.retryAt.IsZero() && time.Now().After(d.retryAt):
 		return &Disk{Path: d.Path, fs: d.fs, pause: min(2*d.pause, longestPause)}
 	}
 	return nil

@@ -70,12 +70,13 @@ func (s *Set) searchPatterns() []string {
 	return patterns
 }
 
-// findLabels is an operation that searches the folders matching a glob pattern. It returns, by disk id, the paths of
-// disks that were added to a store that also used one of Options.Paths. The pattern is the Path of a Disk, so that the
-// search can be given up if it hangs.
+// findLabels is an operation that searches for the added disks of an earlier store. It accepts only a store that has
+// also used one of Options.Paths. The result maps disk ids to paths.
+//
+// pattern.Path is a glob pattern such as /mnt/*. It is wrapped in a Disk, so that a hanging search can be given up.
 func (s *Set) findLabels(pattern *Disk) (map[string]string, error) {
 	paths := map[string]string{}
-	isNamed := func(m Member) bool { return slices.Contains(s.o.Paths, m.Path) }
+	isOnCommandLine := func(m Member) bool { return slices.Contains(s.o.Paths, m.Path) }
 	dirs, err := filepath.Glob(pattern.Path)
 	for _, dir := range dirs {
 		path := filepath.Join(dir, labelFile)
@@ -87,8 +88,8 @@ func (s *Set) findLabels(pattern *Disk) (map[string]string, error) {
 		if !ok {
 			continue
 		}
-		isAdded := func(m Member) bool { return m.ID == found.Disk && m.Added }
-		if slices.ContainsFunc(found.Members, isNamed) && slices.ContainsFunc(found.Members, isAdded) {
+		isThisAddedDisk := func(m Member) bool { return m.ID == found.Disk && m.Added }
+		if slices.ContainsFunc(found.Members, isOnCommandLine) && slices.ContainsFunc(found.Members, isThisAddedDisk) {
 			paths[found.Disk] = dir
 		}
 	}

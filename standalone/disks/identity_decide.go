@@ -15,12 +15,12 @@ import (
 
 // identityFacts is what a start knows of its folders. A string has the paths that show the fact, and is "" otherwise.
 type identityFacts struct {
-	sameDisk  string // two folders have one disk
-	machines  string // folders are of two machines of a cluster
-	stores    string // folders are of two stores
-	runsAlone string // a folder is a whole store, beside disks with labels
-	diverged  string // a disk has run on its own since a recovery gave it up
-	twoTimes  string // labels have different histories
+	sameDisk     string // two folders have one disk
+	machines     string // folders are of two machines of a cluster
+	stores       string // folders are of two stores
+	runsAlone    string // a folder is a whole store, beside disks with labels
+	diverged     string // a disk has run on its own since a recovery gave it up
+	twoHistories string // labels have different histories
 
 	moved     string // a named folder had a path that is no longer named
 	hasStayed bool   // a folder is where its own label says
@@ -76,8 +76,9 @@ func (f identityFacts) rows() []identityRow {
 		{"diverged", f.diverged != "", f.diverged + ": " + errDiverged.Error() + ". Nothing was changed. Start " +
 			"with the disks of only one of the two histories, and keep the others until you are sure that you need " +
 			"none of their data"},
-		{"two-times", f.twoTimes != "", f.twoTimes + " are from different times or copies of the store. Nothing was " +
-			"changed. Mount the right disks, or unmount those that are from a snapshot or a test; then start again"},
+		{"two-times", f.twoHistories != "", f.twoHistories + " are from different times or copies of the store. " +
+			"Nothing was changed. Mount the right disks, or unmount those that are from a snapshot or a test; " +
+			"then start again"},
 		{rowCopy, f.originals != "", ""},
 		{rowMoved, f.moved != "", ""},
 		{rowSame, true, ""},

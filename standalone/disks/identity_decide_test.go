@@ -9,7 +9,7 @@ import (
 // allIdentityFacts returns every combination of the facts.
 func allIdentityFacts() (all []identityFacts) {
 	var f identityFacts
-	texts := []*string{&f.sameDisk, &f.machines, &f.stores, &f.runsAlone, &f.diverged, &f.twoTimes, &f.moved,
+	texts := []*string{&f.sameDisk, &f.machines, &f.stores, &f.runsAlone, &f.diverged, &f.twoHistories, &f.moved,
 		&f.originals, &f.hidden, &f.unnamed, &f.tablesDir}
 	flags := []*bool{&f.hasStayed, &f.isMarked, &f.isNewTablesDir}
 	for bits := range 1 << (len(texts) + len(flags)) {
@@ -31,7 +31,7 @@ func TestEveryCombinationOfFactsKeepsThePromises(t *testing.T) {
 		row := f.decide()
 		reached[row.name] = true
 		refused := row.err() != nil
-		conflicts := f.sameDisk + f.machines + f.stores + f.runsAlone + f.diverged + f.twoTimes
+		conflicts := f.sameDisk + f.machines + f.stores + f.runsAlone + f.diverged + f.twoHistories
 		mayBeCopy := f.originals+f.hidden != ""
 		for promise, c := range map[string]struct{ given, then bool }{
 			"different histories never run together":      {conflicts != "", refused},

@@ -16,7 +16,11 @@ import (
 // added disks that have not been examined.
 func (s *Set) gatherIdentity(ctx context.Context, labelled []*Disk, added []string) identityFacts {
 	folders := s.answering()
-	f := identityFacts{sameDisk: sameDiskIn(folders), machines: machinesIn(folders), stores: storesIn(folders)}
+	f := identityFacts{
+		sameDisk: describeDuplicateDisk(folders),
+		machines: describeMixedMachines(folders),
+		stores:   describeMixedStores(folders),
+	}
 	// earlierPath is "" for a disk that has not moved. A disk has stayed if its own label says so, and has moved if the
 	// newest label says so. Both can be true if a store and its copy are mixed.
 	for _, d := range labelled {
@@ -27,18 +31,18 @@ func (s *Set) gatherIdentity(ctx context.Context, labelled []*Disk, added []stri
 		}
 	}
 	// If the former paths still have the same disks, those are the originals, and these folders are copies.
-	f.originals, f.unnamed, f.hidden = s.lookAt(ctx, s.earlierPaths(labelled))
+	f.originals, f.unnamed, f.hidden = s.classifyPaths(ctx, s.earlierPaths(labelled))
 	if len(labelled) == 0 {
 		return f
 	}
 	if f.moved != "" {
-		twins, others, _ := s.lookAt(ctx, added) // unreadable disks count as lost
+		twins, others, _ := s.classifyPaths(ctx, added) // unreadable disks count as lost
 		f.unnamed = join(twins, others, f.unnamed)
 	}
 	// Histories are compared by a majority of the labels. So the comparison waits for the next round if that round
 	// examines added disks, which it does unless the store has moved.
 	if len(added) == 0 || f.moved != "" {
-		f.diverged, f.twoTimes = s.compareHistories(labelled)
+		f.diverged, f.twoHistories = s.compareHistories(labelled)
 	}
 	f.runsAlone = s.folderThatRunsAlone()
 	f.isNewTablesDir = s.o.TablesDir != s.auth.state.TablesDir
@@ -61,8 +65,8 @@ func (c *contents) isSameDisk(other *contents) bool {
 	return hasSameLabel || hasSameNode
 }
 
-// sameDiskIn names two folders that are copies of one disk, or returns "".
-func sameDiskIn(folders []*Disk) string {
+// describeDuplicateDisk names two folders that are copies of one disk, or returns "".
+func describeDuplicateDisk(folders []*Disk) string {
 	for i, d := range folders {
 		for _, earlier := range folders[:i] {
 			if d.isSameDisk(&earlier.contents) {
@@ -73,9 +77,9 @@ func sameDiskIn(folders []*Disk) string {
 	return ""
 }
 
-// machinesIn names two folders that belong to different machines of one cluster, or returns "". Labels with the same
-// Store are of one machine even if their hosts differ, because a disk may have missed a renaming.
-func machinesIn(folders []*Disk) string {
+// describeMixedMachines names two folders that belong to different machines of one cluster, or returns "". Labels with
+// the same Store are of one machine even if their hosts differ, because a disk may have missed a renaming.
+func describeMixedMachines(folders []*Disk) string {
 	ofCluster := slices.DeleteFunc(slices.Clone(folders), func(d *Disk) bool { return d.label.Role == nil })
 	for _, d := range ofCluster {
 		first := ofCluster[0]
@@ -88,9 +92,9 @@ func machinesIn(folders []*Disk) string {
 	return ""
 }
 
-// storesIn names folders that belong to different stores, or returns "". The smallest group of folders comes first,
-// because that group is probably the wrong one.
-func storesIn(folders []*Disk) string {
+// describeMixedStores names folders that belong to different stores, or returns "". The smallest group of folders comes
+// first, because that group is probably the wrong one.
+func describeMixedStores(folders []*Disk) string {
 	byStore := map[string][]string{}
 	byCluster := map[string][]string{}
 	// Two ids can show the difference: that of the store in a label, and that of the cluster in a datanode's files.
@@ -136,9 +140,9 @@ func (s *Set) earlierPaths(labelled []*Disk) (earlier []string) {
 	return slices.DeleteFunc(slices.Compact(earlier), func(path string) bool { return path == "" })
 }
 
-// lookAt reads the folders at some paths, and returns three lists of paths: twins have a copy of an examined disk,
-// others have another disk of this store, and the unreadable ones fail or hang.
-func (s *Set) lookAt(ctx context.Context, paths []string) (twins, others, unreadable string) {
+// classifyPaths reads the folders at some paths, and sorts the paths into three lists, each joined into one string.
+// twins hold a copy of an examined disk. others hold another disk of this store. The unreadable ones fail or hang.
+func (s *Set) classifyPaths(ctx context.Context, paths []string) (twins, others, unreadable string) {
 	var folders []*Disk
 	for _, path := range paths {
 		folders = append(folders, Folder(path))

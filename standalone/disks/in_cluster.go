@@ -110,8 +110,8 @@ func (s *Set) JoinCluster(ctx context.Context, role *machines.Role) error {
 	return s.change(ctx, func(next *state) { next.Role = role })
 }
 
-// leaveJournal completes a JoinCluster that was interrupted, and then drops the journal from the labels.
-func (s *Set) leaveJournal(ctx context.Context) error {
+// finishJoiningCluster completes a JoinCluster that was interrupted, and then drops the journal from the labels.
+func (s *Set) finishJoiningCluster(ctx context.Context) error {
 	return s.change(ctx, func(next *state) {
 		next.Role = s.o.Role
 		next.Journal = nil

@@ -36,14 +36,14 @@ const retryPause = 500 * time.Millisecond
 // its first entries. Later entries wait for space.
 const entriesOfAStart = 64
 
-// durably waits until all copies that the label names are current, and runs f. If f succeeds, durably waits until all
-// named copies are current again.
+// durably runs f under the journal's lock. Before f, it waits until all copies of the journal are up to date. If f
+// succeeds, it waits for that again, so the writes of f are durable when it returns nil.
 func (j Journal) durably(f func(*journal) error) error {
 	if err := j.lockDurable(); err != nil {
 		return err
 	}
 	err := f(&j.set.journal)
-	durable := j.set.durable()
+	durable := j.set.isDurable()
 	j.set.writing.Unlock()
 	if err != nil || durable {
 		return err
@@ -66,10 +66,10 @@ func (j Journal) lockDurable() error {
 		if err := s.writing.LockContext(j.ctx); err != nil {
 			return err
 		}
-		if s.durable() {
+		if s.isDurable() {
 			return nil
 		}
-		if err := s.settle(j.ctx, nil); err == nil && s.durable() {
+		if err := s.settle(j.ctx, nil); err == nil && s.isDurable() {
 			return nil
 		}
 		s.writing.Unlock()
@@ -77,8 +77,8 @@ func (j Journal) lockDurable() error {
 	}
 }
 
-// durable reports whether the label is committed, and all copies that it names are current.
-func (s *Set) durable() bool {
+// isDurable reports whether the label is committed, and all copies that it names are current.
+func (s *Set) isDurable() bool {
 	return !s.auth.uncommitted && len(s.copies()) == len(s.auth.state.Journal)
 }
 
@@ -98,8 +98,8 @@ func (s *Set) onCopies(ctx context.Context, copies []*Disk, f func(*Disk) error)
 func (j Journal) Bounds() (base, last uint64, err error) {
 	err = j.durably(func(files *journal) error {
 		base = files.base()
-		last = files.last
-		files.startEnds = last + entriesOfAStart
+		last = files.lastIndex
+		files.lastStartupIndex = last + entriesOfAStart
 		return nil
 	})
 	return base, last, err
@@ -109,24 +109,24 @@ func (j Journal) Bounds() (base, last uint64, err error) {
 // asks om for a new base. After an error, the record may still become durable later.
 func (j Journal) Append(last uint64, record []byte) (baseDue bool, err error) {
 	err = j.durably(func(files *journal) error {
-		if last <= files.last {
-			return fmt.Errorf("entry %d does not follow entry %d", last, files.last)
+		if last <= files.lastIndex {
+			return fmt.Errorf("entry %d does not follow entry %d", last, files.lastIndex)
 		}
-		if len(files.content) >= fileBytes {
+		if len(files.tailContent) >= fileBytes {
 			baseDue = files.rotate()
 		}
 		// A new base replaces a file that is damaged in all copies. Ask for it only with the first append after each
 		// periodic check of the copies, and not with every append.
-		if j.set.damagedAt.Load() > 0 && files.lastChecked == files.last {
+		if j.set.damagedAt.Load() > 0 && files.lastChecked == files.lastIndex {
 			baseDue = true
 		}
 		name := files.tail
-		offset := len(files.content)
-		files.content = appendRecord(files.content, name, last, record)
-		files.last = last
-		added := files.content[offset:]
+		offset := len(files.tailContent)
+		files.tailContent = appendRecord(files.tailContent, name, last, record)
+		files.lastIndex = last
+		added := files.tailContent[offset:]
 		// A new om serves no reads without its first entries, so these may use the space set aside for a full disk.
-		mayUseBallast := last <= files.startEnds
+		mayUseBallast := last <= files.lastStartupIndex
 		copies := j.set.copies()
 		calls := j.set.beginAppends(copies) // measures the writes, to find a slow disk
 		// A failed write is no error here. durably waits until that copy is repaired or has left the labels.
@@ -145,9 +145,9 @@ func (j Journal) Append(last uint64, record []byte) (baseDue bool, err error) {
 
 // rotate begins a new log file, and reports whether the log has grown enough to ask om for a new base.
 func (j *journal) rotate() (baseDue bool) {
-	j.files[j.tail] = int64(len(j.content))
-	j.tail = logName(j.last + 1)
-	j.content = nil
+	j.fileSizes[j.tail] = int64(len(j.tailContent))
+	j.tail = logName(j.lastIndex + 1)
+	j.tailContent = nil
 	baseBytes, logBytes := j.sizes()
 	growth := logBytes - j.logBytesAtRequest
 	// The threshold grows with the base, because a larger base costs more to write.
@@ -198,7 +198,7 @@ func (d *Disk) closeLog() {
 // Records implements raftnode.Journal.
 func (j Journal) Records(index uint64) ([][]byte, error) {
 	m, err := j.read(func(files *journal) string { return files.logWith(index) })
-	return m.data, err
+	return m.payloads, err
 }
 
 // BasePart returns part n of the newest base, or of the previous base. The result is empty after the last part.
@@ -210,49 +210,49 @@ func (j Journal) BasePart(previous bool, n int) ([]byte, error) {
 		}
 		// The name of the last part has a suffix, and the caller does not know which part is the last.
 		for _, name := range []string{partName(base, n), partName(base, n) + lastPart} {
-			if files.files[name] > 0 {
+			if files.fileSizes[name] > 0 {
 				return name
 			}
 		}
 		return ""
 	})
-	return slices.Concat(m.data...), err
+	return slices.Concat(m.payloads...), err
 }
 
-// read returns a file of the journal, merged from its copies, and repairs damaged copies. choose runs under the
+// read returns a file of the journal, merged from its copies, and repairs damaged copies. chooseFile runs under the
 // journal's lock, and returns the file's name. The result is empty if there is no such file.
-func (j Journal) read(choose func(*journal) string) (m merged, err error) {
+func (j Journal) read(chooseFile func(*journal) string) (m merged, err error) {
 	var name string
-	var size int64
+	var sizeToLoad int64
 	var sources []*Disk
 	err = j.durably(func(files *journal) error {
-		name = choose(files)
+		name = chooseFile(files)
 		if name == files.tail { // the newest log file is in memory
-			m, _ = merge(name, [][]byte{files.content})
+			m, _ = merge(name, [][]byte{files.tailContent})
 		}
-		size = files.files[name] // 0 for the tail and for an unknown name, so no disk is read
+		sizeToLoad = files.fileSizes[name] // 0 for the tail and for an unknown name, so no disk is read
 		sources = j.set.copies()
 		return nil
 	})
-	if err != nil || size == 0 {
+	if err != nil || sizeToLoad == 0 {
 		return m, err
 	}
-	m, err = j.set.load(j.ctx, sources, name, size)
-	if err != nil && j.set.replaced(j.ctx, name) { // a new base has deleted the file during the read
+	m, err = j.set.load(j.ctx, sources, name, sizeToLoad)
+	if err != nil && j.set.isAnyFileObsolete(j.ctx, name) { // a new base has deleted the file during the read
 		return merged{}, nil
 	}
 	return m, err
 }
 
-// replaced reports whether any of the files is no longer part of the journal. Files are read without holding
+// isAnyFileObsolete reports whether any of the files is no longer part of the journal. Files are read without holding
 // Set.writing, so a new base may delete a file during a read. That must not be mistaken for damage.
-func (s *Set) replaced(ctx context.Context, names ...string) bool {
+func (s *Set) isAnyFileObsolete(ctx context.Context, names ...string) bool {
 	if s.writing.LockContext(ctx) != nil {
 		return false
 	}
 	defer s.writing.Unlock()
 	return slices.ContainsFunc(names, func(name string) bool {
-		_, has := s.journal.files[name]
+		_, has := s.journal.fileSizes[name]
 		return !has
 	})
 }
@@ -266,10 +266,10 @@ func (j Journal) AddBasePart(index uint64, n int, part []byte, last bool) error 
 }
 
 // addBasePart writes part n of the base at an index to all copies. The last part completes the base.
-func (s *Set) addBasePart(ctx context.Context, index uint64, n int, part []byte, last bool) error {
+func (s *Set) addBasePart(ctx context.Context, index uint64, n int, part []byte, isLast bool) error {
 	files := &s.journal
 	name := partName(index, n)
-	if last {
+	if isLast {
 		name += lastPart
 	}
 	if n == 0 {
@@ -293,12 +293,12 @@ func (s *Set) addBasePart(ctx context.Context, index uint64, n int, part []byte,
 		return d.failUnlessFull(d.store(name, content))
 	})
 	if err == nil {
-		files.files[name] = int64(len(content))
+		files.fileSizes[name] = int64(len(content))
 	}
-	if err == nil && last {
+	if err == nil && isLast {
 		s.noteCompleteBase(index)
 	}
-	if err != nil || last { // delete the parts of the failed base, or the files that the complete one replaces
+	if err != nil || isLast { // delete the parts of the failed base, or the files that the complete one replaces
 		files.trim()
 		s.prune(s.copies())
 	}
@@ -344,7 +344,7 @@ func (j *journal) freeSpaceOn(d *Disk) {
 
 // totalSize returns the bytes of one copy of the journal, without the file that is being written.
 func (j *journal) totalSize() (bytes uint64) {
-	for _, size := range j.files {
+	for _, size := range j.fileSizes {
 		bytes += uint64(size)
 	}
 	return bytes

@@ -90,7 +90,7 @@ func (s *Set) openJournal(ctx context.Context, copies []*Disk) error {
 	delete(files, tail)
 	first, _ := indexOf(tail)
 	// A tail without records ends just before the first index, which is in its name.
-	s.journal = journal{files: files, tail: tail, content: m.content, last: max(m.last, first-1),
+	s.journal = journal{fileSizes: files, tail: tail, tailContent: m.content, lastIndex: max(m.lastIndex, first-1),
 		current: map[*Disk]bool{}}
 	s.journal.forgetBrokenBases()
 	s.journal.trim()
@@ -121,23 +121,23 @@ func (s *Set) listCopies(ctx context.Context, copies []*Disk) (sizes map[string]
 
 // load reads a journal file other than the tail from all sources, and rewrites any copy that is damaged.
 func (s *Set) load(ctx context.Context, sources []*Disk, name string, size int64) (merged, error) {
-	all, m, _ := s.readCopies(ctx, sources, name)
-	if int64(len(m.content)) != size {
-		anyDiskWorks := slices.ContainsFunc(all, func(o outcome[[]byte]) bool { return o.Trouble() == nil })
+	copies, file, _ := s.readCopies(ctx, sources, name)
+	if int64(len(file.content)) != size {
+		anyDiskWorks := slices.ContainsFunc(copies, func(o outcome[[]byte]) bool { return o.Trouble() == nil })
 		if !anyDiskWorks || ctx.Err() != nil { // the read has failed, but the file may be intact
-			return m, errNoJournal
+			return file, errNoJournal
 		}
-		return m, fmt.Errorf("%s %w", name, errDamaged)
+		return file, fmt.Errorf("%s %w", name, errDamaged)
 	}
-	for _, o := range all {
-		if !bytes.Equal(o.value, m.content) && o.isConclusive(ctx) {
-			err := s.put(ctx, o.Disk, name, m.content)
-			m.repairs = append(m.repairs, outcome[string]{o.Disk, filepath.Join(journalDir, name), err})
+	for _, o := range copies {
+		if !bytes.Equal(o.value, file.content) && o.isConclusive(ctx) {
+			err := s.put(ctx, o.Disk, name, file.content)
+			file.repairs = append(file.repairs, outcome[string]{o.Disk, filepath.Join(journalDir, name), err})
 			s.o.Log.Warn().AnErr("error", err).Str("folder", o.Path).Str("file", name).
 				Msg("a copy of the metadata was incomplete or damaged, and is taken from the other disks")
 		}
 	}
-	return m, nil
+	return file, nil
 }
 
 func (s *Set) put(ctx context.Context, d *Disk, name string, content []byte) error {
@@ -183,11 +183,11 @@ func (s *Set) completeCopies(ctx context.Context, disks []*Disk) []*Disk {
 			continue
 		}
 		// First copy the finished files. The newest log file, the tail, follows below from memory.
-		err := s.copyFiles(ctx, d, s.working(s.auth.state.Journal), j.files)
+		err := s.copyFiles(ctx, d, s.working(s.auth.state.Journal), j.fileSizes)
 		// If a file is damaged in all copies, a disk that already holds the journal is no worse than the others, and
 		// keeps its copy. Noting the damage asks om for a new base, which repairs it.
 		if errors.Is(err, errDamaged) && slices.Contains(s.auth.state.Journal, d.ID()) {
-			s.damagedAt.Store(j.last)
+			s.damagedAt.Store(j.lastIndex)
 			err = nil
 		}
 		if err == nil {
@@ -199,7 +199,7 @@ func (s *Set) completeCopies(ctx context.Context, disks []*Disk) []*Disk {
 	}
 	// An operation that hangs outlives the lock, so it gets its own copy of the name and the content.
 	tail := j.tail
-	content := padded(j.content)
+	content := padded(j.tailContent)
 	storeTail := func(d *Disk) (struct{}, error) { return struct{}{}, d.storeTail(tail, content) }
 	for _, o := range each(ctx, s.o.patience, unhurried, lackingTail, storeTail) {
 		j.current[o.Disk] = o.err == nil
@@ -232,27 +232,27 @@ func (j *journal) currentOf(disks []*Disk) []*Disk {
 func (s *Set) prune(disks []*Disk) {
 	keep := s.journal.names()
 	for _, d := range disks {
-		d.start(func() { _ = d.keepOnly(keep) }) // what is left now is deleted the next time
+		d.enqueue(func() { _ = d.keepOnly(keep) }) // what is left now is deleted the next time
 	}
 }
 
 // keepOnly is an operation that deletes all files of a copy except those in keep. The last part of a base marks the
 // base as complete, so that part is durably deleted before any other.
 func (d *Disk) keepOnly(keep []string) error {
-	has, err := d.listJournal()
+	unwanted, err := d.listJournal()
 	for _, name := range keep {
-		delete(has, name)
+		delete(unwanted, name)
 	}
-	for name := range has {
+	for name := range unwanted {
 		if strings.HasSuffix(name, lastPart) {
 			err = errors.Join(err, d.root.Remove(filepath.Join(journalDir, name)), syncFile(d.root, journalDir))
-			delete(has, name)
+			delete(unwanted, name)
 		}
 	}
 	if err != nil {
 		return err
 	}
-	for name := range has {
+	for name := range unwanted {
 		err = errors.Join(err, d.root.Remove(filepath.Join(journalDir, name)))
 	}
 	return err
@@ -284,10 +284,10 @@ func (s *Set) addCopies(ctx context.Context, leaving string) error {
 		if err := s.writing.LockContext(ctx); err != nil {
 			return err
 		}
-		to := s.nextCopy(leaving)
+		to := s.prepareNextCopy(leaving)
 		sources := s.withoutSlow(s.copies(), 2) // a second source makes up for damaged records of the first
-		files := maps.Clone(s.journal.files)
-		s.journalBytes.Store(s.journal.totalSize() + uint64(len(s.journal.content)))
+		files := maps.Clone(s.journal.fileSizes)
+		s.journalBytes.Store(s.journal.totalSize() + uint64(len(s.journal.tailContent)))
 		if to == nil {
 			s.writing.Unlock()
 			return nil
@@ -295,14 +295,14 @@ func (s *Set) addCopies(ctx context.Context, leaving string) error {
 		var eraseErr error
 		// Queue the erasure of any old copy under the lock. Later, it could destroy a copy that replaceCopies has made
 		// on the same disk.
-		to.start(func() { eraseErr = to.eraseJournal() })
+		to.enqueue(func() { eraseErr = to.eraseJournal() })
 		s.writing.Unlock()
 		// The operations of a disk run in order, so this waits for the erasure.
 		if err := onAll(ctx, s.o.patience, []*Disk{to}, func(*Disk) error { return eraseErr }); err != nil {
 			return err
 		}
 		err := s.copyFiles(ctx, to, sources, files)
-		if errors.Is(err, errDamaged) && s.replaced(ctx, slices.Collect(maps.Keys(files))...) {
+		if errors.Is(err, errDamaged) && s.isAnyFileObsolete(ctx, slices.Collect(maps.Keys(files))...) {
 			continue // no damage: a new base has deleted files during the copying
 		}
 		if err != nil {
@@ -320,10 +320,10 @@ func (s *Set) addCopies(ctx context.Context, leaving string) error {
 	}
 }
 
-// nextCopy returns the disk with the most free space for another copy, nil if none is needed or possible now. leaving
-// is the id of a disk whose copy does not count, or "". It also records whether space is lacking, because the store
-// then refuses changes. The caller holds s.writing.
-func (s *Set) nextCopy(leaving string) (to *Disk) {
+// prepareNextCopy chooses the disk for a further copy of the journal, and prepares the journal for that copy. It
+// returns nil if no copy is needed or possible now. leaving is the id of a disk whose copy does not count, or "".
+// prepareNextCopy also records a lack of space, because the store then refuses changes. The caller holds s.writing.
+func (s *Set) prepareNextCopy(leaving string) (to *Disk) {
 	now := s.auth.state.clone()
 	now.drop(leaving)
 	candidates := s.candidatesForCopy(now)
@@ -347,10 +347,10 @@ func (s *Set) nextCopy(leaving string) (to *Disk) {
 // existing copies or the labels are not up to date.
 func (s *Set) candidatesForCopy(now state) (candidates []*Disk) {
 	wanted := wantedCopies(len(now.Members), s.o.Parity)
-	if s.durable() && len(s.quick(s.working(now.Journal))) < wanted {
+	if s.isDurable() && len(s.quick(s.working(now.Journal))) < wanted {
 		candidates = s.quickSpares(now)
 	}
-	lacksCopy := s.durable() && len(now.Journal) < wanted
+	lacksCopy := s.isDurable() && len(now.Journal) < wanted
 	if lacksCopy && len(candidates) == 0 {
 		return s.spares(now)
 	}
@@ -378,14 +378,14 @@ const (
 
 // keepCopies replaces lost copies of the journal, and scrubs them, until ctx ends.
 func (s *Set) keepCopies(ctx context.Context) {
-	due := time.Now().Add(firstScrub)
+	nextScrub := time.Now().Add(firstScrub)
 	backoff := ticks.Backoff{First: tendInterval, Longest: shortestPause}
 	for ticks.Sleep(ctx, backoff.Next()) {
 		// Copying comes first, because it relieves a slow disk, and every call here may have to wait for that disk.
 		err := s.addCopies(ctx, "")
-		s.findDeleted(ctx)
-		if err == nil && time.Now().After(due) {
-			due = time.Now().Add(scrubInterval)
+		s.restoreDeletedFiles(ctx)
+		if err == nil && time.Now().After(nextScrub) {
+			nextScrub = time.Now().Add(scrubInterval)
 			_, err = s.Journal(ctx).Scrub() // it logs the damage
 		}
 		if err == nil || ctx.Err() != nil {
@@ -402,20 +402,21 @@ func (s *Set) keepCopies(ctx context.Context) {
 // noteDamaged asks for a new base, because a file is damaged in all copies.
 func (s *Set) noteDamaged(ctx context.Context) {
 	if s.writing.LockContext(ctx) == nil {
-		s.damagedAt.Store(s.journal.last)
+		s.damagedAt.Store(s.journal.lastIndex)
 		s.writing.Unlock()
 	}
 }
 
-// findDeleted completes the copies in which another program has deleted or replaced files. Append does not notice that,
-// because its file stays open. findDeleted accesses the disks only if an entry was appended since its last check.
-func (s *Set) findDeleted(ctx context.Context) {
+// restoreDeletedFiles completes the copies in which another program has deleted or replaced files. Append does not
+// notice that, because its file stays open. restoreDeletedFiles accesses the disks only if an entry was appended since
+// its last check.
+func (s *Set) restoreDeletedFiles(ctx context.Context) {
 	if s.writing.LockContext(ctx) != nil {
 		return
 	}
 	defer s.writing.Unlock()
 	// Skip the check if no entry is new, or while the labels or the copies are being brought up to date anyway.
-	if s.journal.lastChecked == s.journal.last || !s.durable() {
+	if s.journal.lastChecked == s.journal.lastIndex || !s.isDurable() {
 		return
 	}
 	var mustRepeat atomic.Bool
@@ -435,15 +436,16 @@ func (s *Set) findDeleted(ctx context.Context) {
 		return err // the copy is no longer current, so settle completes it
 	})
 	if !mustRepeat.Load() {
-		s.journal.lastChecked = s.journal.last
+		s.journal.lastChecked = s.journal.lastIndex
 	}
-	if !s.durable() {
+	if !s.isDurable() {
 		_ = s.settle(ctx, nil) // tend tries again, and keeps the error
 	}
 }
 
-// checkFiles is an operation that returns fs.ErrNotExist if a copy lacks one of the files, or if records have gone to
-// a file that was replaced. It is much cheaper than listJournal.
+// checkFiles is an operation that checks that the disk's copy of the journal still has the named files. It returns
+// fs.ErrNotExist if one is missing, or if another program has replaced the open log file. It is much cheaper than
+// listJournal.
 func (d *Disk) checkFiles(names []string) error {
 	d.noteReplacedLog()
 	if d.logReplaced {

@@ -116,10 +116,10 @@ func TestDamageIsNotTakenForTheEndOfTheJournal(t *testing.T) {
 			bad := bytes.Clone(synced)
 			harm(bad[at:])
 			if m, damaged := merge(logName(1), [][]byte{bad, synced}); damaged || !bytes.Equal(m.content, synced) {
-				t.Fatalf("%s at %d: two copies end with entry %d, damaged: %v", name, at, m.last, damaged)
+				t.Fatalf("%s at %d: two copies end with entry %d, damaged: %v", name, at, m.lastIndex, damaged)
 			}
 			if m, damaged := merge(logName(1), [][]byte{appendRecord(bad, logName(1), 4, nil)}); !damaged {
-				t.Fatalf("%s at %d: the only copy ends with entry %d", name, at, m.last)
+				t.Fatalf("%s at %d: the only copy ends with entry %d", name, at, m.lastIndex)
 			}
 		}
 	}

@@ -23,15 +23,15 @@ import (
 // A file is a sequence of records. A record consists of recordMagic, a CRC32C u32, the length u32 of its data, the
 // index u64 of its last entry, and the data. The checksum also covers the file's name and the record's offset.
 type journal struct {
-	files             map[string]int64 // sizes of all files but the tail
+	fileSizes         map[string]int64 // of all files but the tail
 	tail              string           // name of the newest log file
-	content           []byte           // of the tail
-	last              uint64           // index of the last entry
-	lastChecked       uint64           // the value of last when findDeleted most recently checked the copies
-	current           map[*Disk]bool   // the copies that are up to date and synced
-	logBytesAtRequest int64            // size of the log when a new base was last asked for
+	tailContent       []byte
+	lastIndex         uint64         // of the last entry
+	lastChecked       uint64         // the value of lastIndex at the latest check of restoreDeletedFiles
+	current           map[*Disk]bool // the copies that are up to date and synced
+	logBytesAtRequest int64          // size of the log when a new base was last asked for
 
-	startEnds uint64 // index of the last entry that may use ballast
+	lastStartupIndex uint64 // index of the last entry that may use ballast
 }
 
 const (
@@ -107,9 +107,9 @@ func recordAt(file []byte, name string, offset int) []byte {
 
 // merged is a file, put together from its copies.
 type merged struct {
-	content []byte
-	data    [][]byte // of the records
-	last    uint64   // index in the last record
+	content   []byte   // the valid records, with their headers
+	payloads  [][]byte // the data of each record
+	lastIndex uint64   // index in the last record
 
 	repairs []outcome[string] // the paths of the copies that Set.load has written again
 }
@@ -124,8 +124,8 @@ func merge(name string, copies [][]byte) (m merged, damaged bool) {
 			return m, hasRecordAfter(copies, name, len(m.content))
 		}
 		m.content = append(m.content, record...)
-		m.data = append(m.data, record[recordHead:])
-		m.last = binary.BigEndian.Uint64(record[indexOffset:])
+		m.payloads = append(m.payloads, record[recordHead:])
+		m.lastIndex = binary.BigEndian.Uint64(record[indexOffset:])
 	}
 }
 
@@ -154,19 +154,19 @@ func hasRecordAfter(copies [][]byte, name string, offset int) bool {
 // complete reports whether m holds all records of a file that is not the tail. next is the name of the file after it.
 func (m merged) complete(name, next string) bool {
 	if isLog(name) {
-		return len(m.data) > 0 && next == logName(m.last+1)
+		return len(m.payloads) > 0 && next == logName(m.lastIndex+1)
 	}
-	return len(m.data) == 1 // a part of a base is a single record
+	return len(m.payloads) == 1 // a part of a base is a single record
 }
 
 // forgetBrokenBases forgets the last part of each base that lacks an earlier part. Such a base then counts as
 // incomplete, and does not supersede older files.
 func (j *journal) forgetBrokenBases() {
-	for name := range j.files {
+	for name := range j.fileSizes {
 		if index, _ := indexOf(name); strings.HasSuffix(name, lastPart) {
 			for n := 0; partName(index, n)+lastPart != name; n++ {
-				if _, ok := j.files[partName(index, n)]; !ok {
-					delete(j.files, name)
+				if _, ok := j.fileSizes[partName(index, n)]; !ok {
+					delete(j.fileSizes, name)
 					break
 				}
 			}
@@ -175,7 +175,7 @@ func (j *journal) forgetBrokenBases() {
 }
 
 // names returns the names of all files in order: first the bases, then the log files, which end with the tail.
-func (j *journal) names() []string { return append(slices.Sorted(maps.Keys(j.files)), j.tail) }
+func (j *journal) names() []string { return append(slices.Sorted(maps.Keys(j.fileSizes)), j.tail) }
 
 // base returns the index of the newest complete base, 0 if there is none.
 func (j *journal) base() uint64 { return j.baseBefore(math.MaxUint64) }
@@ -190,7 +190,7 @@ func (j *journal) previousBase() uint64 {
 
 // baseBefore returns the index of the newest complete base below limit, 0 if there is none.
 func (j *journal) baseBefore(limit uint64) (index uint64) {
-	for name := range j.files {
+	for name := range j.fileSizes {
 		if !strings.HasSuffix(name, lastPart) {
 			continue
 		}
@@ -212,13 +212,13 @@ func (j *journal) logWith(index uint64) (file string) {
 }
 
 // trim forgets all bases except the last two complete ones, and also forgets the log that precedes those two.
-func (j *journal) trim() { j.files = j.filesFrom(cmp.Or(j.previousBase(), j.base())) }
+func (j *journal) trim() { j.fileSizes = j.filesFrom(cmp.Or(j.previousBase(), j.base())) }
 
 // dropPrevious forgets everything that the newest complete base replaces. The parts of a newer base stay.
 func (j *journal) dropPrevious() {
 	first := j.logWith(j.base() + 1)
 	newest := basePrefix(j.base())
-	maps.DeleteFunc(j.files, func(name string, _ int64) bool { // names sort by their index
+	maps.DeleteFunc(j.fileSizes, func(name string, _ int64) bool { // names sort by their index
 		isOlderBase := name < newest
 		isOlderLog := isLog(name) && name < first
 		return isOlderBase || isOlderLog
@@ -228,7 +228,7 @@ func (j *journal) dropPrevious() {
 // filesFrom returns the sizes of the files that are needed from the base with this index on: that base, the log after
 // it, and the newest complete base.
 func (j *journal) filesFrom(base uint64) map[string]int64 {
-	files := maps.Clone(j.files)
+	files := maps.Clone(j.fileSizes)
 	first := j.logWith(base + 1)
 	oldest := basePrefix(base)
 	newest := basePrefix(j.base())

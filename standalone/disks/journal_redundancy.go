@@ -26,19 +26,18 @@ func (s *Set) spares(now state) []*Disk {
 		func(d *Disk) bool { return slices.Contains(now.Journal, d.ID()) })
 }
 
-// replaceCopies is called when some copies that the label names are no longer current. kept holds the current copies.
-// It adds copies on spare disks where necessary, and returns the copies for the next state. The caller holds s.writing,
-// so nothing is acknowledged meanwhile.
+// replaceCopies copies the journal to spare disks after some of its disks have failed or filled up. kept are the disks
+// whose copies are still current. The result is kept plus the disks with new copies. The caller holds s.writing, so all
+// writes wait. Therefore only the required copies are made here, and addCopies makes the rest in the background.
 //
 // Invariant: the label never loses a copy for lack of space, and never shrinks below fewestCopies. Nor does it shrink
-// to a single copy while another disk has space, because disks that only stall would leave everything on one disk. Only
-// the copies that these rules require are made here. The rest are left to addCopies, which copies in the background.
+// to a single copy while another disk has space, because disks that only stall would leave everything on one disk.
 func (s *Set) replaceCopies(ctx context.Context, next state, kept []*Disk) ([]*Disk, error) {
-	working := s.working(next.voters())
-	named := s.working(common(next.Journal, s.auth.state.Journal)) // a working disk that is not in kept is full
-	// A full disk must be replaced, so as many copies are needed as named disks still work, up to the wanted number. A
-	// failed disk must be replaced only if the copies would fall below fewestCopies.
-	needed := max(s.fewestCopies(next), min(len(named), wantedCopies(len(next.Members), s.o.Parity)))
+	workingBefore := s.working(next.voters())
+	workingHolders := s.working(common(next.Journal, s.auth.state.Journal)) // those missing from kept are full
+	// The copy on a full disk is replaced, up to the wanted number of copies. The copy on a failed disk is replaced
+	// only to reach fewestCopies.
+	needed := max(s.fewestCopies(next), min(len(workingHolders), wantedCopies(len(next.Members), s.o.Parity)))
 	spares := slices.DeleteFunc(s.spares(next), func(d *Disk) bool { return !s.journal.fitsOn(d) })
 	for len(kept) < max(needed, 2) && len(spares) > 0 {
 		canReachNeeded := len(kept)+len(spares) >= needed
@@ -49,9 +48,9 @@ func (s *Set) replaceCopies(ctx context.Context, next state, kept []*Disk) ([]*D
 		to := mostFreeSpace(spares)
 		spares = slices.DeleteFunc(spares, func(d *Disk) bool { return d == to })
 		// After a change that has failed halfway, some labels may name this copy already, so it must not be erased.
-		proposed := s.auth.uncommitted && s.journal.current[to]
+		mayBeInLabels := s.auth.uncommitted && s.journal.current[to]
 		delete(s.journal.current, to)
-		if proposed || onAll(ctx, s.o.patience, []*Disk{to}, (*Disk).eraseJournal) == nil {
+		if mayBeInLabels || onAll(ctx, s.o.patience, []*Disk{to}, (*Disk).eraseJournal) == nil {
 			kept = append(kept, s.completeCopies(ctx, []*Disk{to})...)
 		}
 	}
@@ -59,7 +58,7 @@ func (s *Set) replaceCopies(ctx context.Context, next state, kept []*Disk) ([]*D
 		return nil, err
 	}
 	if len(kept) < needed {
-		if len(s.working(next.voters())) < len(working) { // a disk that has dropped out meanwhile is not full
+		if len(s.working(next.voters())) < len(workingBefore) { // a disk that has dropped out meanwhile is not full
 			return nil, errNoAnswer // the next step decides anew
 		}
 		return nil, ErrFull

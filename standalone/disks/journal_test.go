@@ -36,7 +36,7 @@ func TestCopiesDifferInTheLastRecord(t *testing.T) {
 	for name, disks := range map[string][]int{"with it": {1, 2}, "without it": {2, 3}, "all": {1, 2, 3}} {
 		t.Run(name, func(t *testing.T) {
 			s := newShelf(t, 3)
-			file := slices.Clone(s.set.journal.content)
+			file := slices.Clone(s.set.journal.tailContent)
 			s.stop()
 			record := s.record(100)
 			file = appendRecord(file, logName(1), 4, []byte(record))
@@ -59,7 +59,7 @@ func TestCopiesDifferInTheLastRecord(t *testing.T) {
 // hang makes all operations of a disk wait until thaw is called.
 func (s *shelf) hang(disk int) (thaw func()) {
 	thawed := make(chan struct{})
-	s.disk(disk).start(func() { <-thawed })
+	s.disk(disk).enqueue(func() { <-thawed })
 	thaw = sync.OnceFunc(func() { close(thawed) })
 	s.t.Cleanup(thaw)
 	return thaw
@@ -108,7 +108,7 @@ func TestTooFewDisksWhileRunning(t *testing.T) {
 	if !errors.Is(s.set.Status().Stuck, errTooFew) {
 		t.Fatal(s.set.Status())
 	}
-	<-s.disk(2).start(func() {})
+	<-s.disk(2).enqueue(func() {})
 	s.must(s.set.Add(t.Context(), s.path(2), false))
 	s.append(1, 10)
 	s.starts()
@@ -124,7 +124,7 @@ func TestRottenCopiesRepairEachOther(t *testing.T) {
 			s.flip(s.path(disk, journalDir, names[0]), disk*(recordHead+12)-1)
 		}
 		s.flip(s.path(1, journalDir, names[1]), 30)
-		s.flip(s.path(2, journalDir, names[1]), len(s.set.journal.content)-1)
+		s.flip(s.path(2, journalDir, names[1]), len(s.set.journal.tailContent)-1)
 	}
 	rot()
 	if damage, err := s.set.Journal(t.Context()).Scrub(); len(damage) != 5 || err != nil {
@@ -171,7 +171,7 @@ func TestFileIsReplacedWhileItIsRead(t *testing.T) {
 	}()
 	<-chosen
 	s.must(s.set.writing.LockContext(t.Context()))
-	delete(s.set.journal.files, logName(1))
+	delete(s.set.journal.fileSizes, logName(1))
 	s.must(os.Remove(s.path(1, journalDir, logName(1))), os.Remove(s.path(2, journalDir, logName(1))))
 	s.set.writing.Unlock()
 	thaw[0]()
@@ -355,7 +355,7 @@ func TestLastPartIsDeletedFirst(t *testing.T) {
 	s.write(part, "part")
 	s.write(s.path(1, journalDir, partName(3, 1)+lastPart, "file"), "keeps the last part from being deleted")
 	s.set.prune([]*Disk{s.disk(1)})
-	<-s.disk(1).start(func() {})
+	<-s.disk(1).enqueue(func() {})
 	s.read(part)
 }
 
@@ -407,10 +407,10 @@ func TestLackOfDescriptorsIsNoFaultOfTheDisks(t *testing.T) {
 	var limit syscall.Rlimit
 	s.must(syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
 	s.must(syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Max: limit.Max}))
-	s.set.findDeleted(t.Context())
+	s.set.restoreDeletedFiles(t.Context())
 	s.must(syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit))
 	s.want("+++")
-	s.set.findDeleted(t.Context()) // it looks again without a new entry
+	s.set.restoreDeletedFiles(t.Context()) // it looks again without a new entry
 	s.read(s.path(1, journalDir, logName(1)))
 }
 
@@ -427,7 +427,7 @@ func TestReplacedFileIsNoticedAfterAWrite(t *testing.T) {
 		s.replaceByCopy(s.path(1, journalDir, logName(1)))
 		s.replaceByCopy(s.path(2, journalDir, logName(1)))
 		s.append(2, 10)
-		s.set.findDeleted(t.Context())
+		s.set.restoreDeletedFiles(t.Context())
 		s.append(1, 10)
 		s.starts()
 	})
@@ -435,7 +435,7 @@ func TestReplacedFileIsNoticedAfterAWrite(t *testing.T) {
 		s := newShelf(t, 2)
 		s.replaceByCopy(s.path(1, journalDir, logName(1)))
 		s.append(2, fileBytes)
-		s.set.findDeleted(t.Context())
+		s.set.restoreDeletedFiles(t.Context())
 		s.stop()
 		s.must(os.RemoveAll(s.path(2, journalDir)))
 		s.starts()
@@ -449,7 +449,7 @@ func TestJournalIsDamagedUntilANewBase(t *testing.T) {
 	s.append(1, 10)
 	s.must(os.RemoveAll(s.path(1, journalDir)), os.RemoveAll(s.path(2, journalDir)))
 	for range 2 {
-		s.set.findDeleted(t.Context())
+		s.set.restoreDeletedFiles(t.Context())
 		if !s.set.Status().Damaged {
 			t.Fatal("the status does not show the loss")
 		}
@@ -461,7 +461,7 @@ func TestJournalIsDamagedUntilANewBase(t *testing.T) {
 		}
 	}
 	s.must(s.writeBase(t.Context()))
-	s.set.findDeleted(t.Context())
+	s.set.restoreDeletedFiles(t.Context())
 	if s.set.Status().Damaged || s.append(1, 10) {
 		t.Error("the new base has not ended the damage")
 	}

@@ -67,21 +67,21 @@ func (s *Set) chooseKeys(disks []*Disk) error {
 // isGiven reports whether a key file only repeats a setting, so that operators do not change the file.
 func (s *Set) isGiven(name string) bool { return s.o.Role != nil && name == AdminKey }
 
-// checkKeysUnchanged returns an error if writeKeyFiles would overwrite a key that an operator has put on a returning
-// disk.
+// checkKeysUnchanged protects a new key on a returning disk, which writeKeyFiles would overwrite with the key in use.
+// It returns an error if the disk may have such a key.
 func (s *Set) checkKeysUnchanged(d *Disk) error {
 	for name, inUse := range s.keys {
-		own := d.keys[name]
-		recorded := d.label.Keys[name]
-		if recorded == "" || s.isGiven(name) {
+		onDisk := d.keys[name]
+		sumInLabel := d.label.Keys[name]
+		if sumInLabel == "" || s.isGiven(name) {
 			continue
 		}
-		wasEdited := checksum(own) != recorded
+		wasEdited := checksum(onDisk) != sumInLabel
 		// In a cluster, any one disk can start its machine. If this disk last ran without all those that are in use
 		// now, it may have got a newer key then, although its own label agrees with the file.
 		ranAlone := d.label.hasLeftJournal() && len(common(d.label.InUse, s.committed().InUse)) == 0
 		mayBeNewer := wasEdited || ranAlone
-		if mayBeNewer && isOtherKey(name, own, inUse) {
+		if mayBeNewer && isOtherKey(name, onDisk, inUse) {
 			return fmt.Errorf("its %s was changed, and is not the key in use; "+
 				"put the right file on all disks, and restart the server", name)
 		}
@@ -94,7 +94,7 @@ func (s *Set) writeKeyFiles(d *Disk) error {
 	if err := d.claim(); err != nil {
 		return err
 	}
-	if err := cmp.Or(s.dropKeyCopies(d), s.dropRemovedKeys(d)); err != nil {
+	if err := cmp.Or(s.dropKeyCopies(d), s.setAsideRemovedKeys(d)); err != nil {
 		return err
 	}
 	// The ListFile is written before the keys. After a crash, it shows that the files in the folder are the store's.
@@ -153,16 +153,17 @@ func (s *Set) dropKeyCopies(d *Disk) error {
 	return nil
 }
 
-// dropRemovedKeys is an operation that sets aside the keys that an operator has moved off the other disks while this
-// disk was absent. Otherwise the next start would take those keys for new ones, and put them back.
-func (s *Set) dropRemovedKeys(d *Disk) error {
-	for name, own := range d.keys {
+// setAsideRemovedKeys is an operation that renames outdated key files on a returning disk. The operator may have
+// removed a key from the other disks while this disk was absent. If the file stayed, the next start would take it for a
+// new key, and copy it back to all disks.
+func (s *Set) setAsideRemovedKeys(d *Disk) error {
+	for name, content := range d.keys {
 		_, isInUse := s.keys[name]
-		isNew := checksum(own) != d.label.Keys[name]
-		if isInUse || isNew {
+		differsFromLabel := checksum(content) != d.label.Keys[name]
+		if isInUse || differsFromLabel {
 			continue
 		}
-		if err := cmp.Or(d.root.Rename(name, outvoted(name)), syncFile(d.root, filepath.Dir(name))); err != nil {
+		if err := cmp.Or(d.root.Rename(name, setAsideName(name)), syncFile(d.root, filepath.Dir(name))); err != nil {
 			return err
 		}
 		s.o.Log.Error().Str("file", filepath.Join(d.Path, name)).
@@ -171,14 +172,14 @@ func (s *Set) dropRemovedKeys(d *Disk) error {
 	return nil
 }
 
-// outvoted returns the name under which a key file is set aside.
-func outvoted(name string) string { return fmt.Sprintf("%s.outvoted-%d", name, time.Now().Unix()) }
+// setAsideName returns the name under which a key file is set aside.
+func setAsideName(name string) string { return fmt.Sprintf("%s.outvoted-%d", name, time.Now().Unix()) }
 
 // replaceKey is an operation that writes the key in use to a disk. If the disk has a damaged or outdated file (hasOld),
 // its content old is kept under another name, unless the file only repeats a setting.
 func (s *Set) replaceKey(d *Disk, name string, old []byte, hasOld bool) error {
 	if hasOld && !s.isGiven(name) {
-		aside := outvoted(name)
+		aside := setAsideName(name)
 		if err := replaceFile(d.root, aside, old); err != nil {
 			return err
 		}

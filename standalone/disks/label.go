@@ -67,7 +67,7 @@ type Member struct {
 	// state at that time.
 	Lost *version `json:",omitempty"`
 	// Returned is set if the disk has rejoined with its old datanodes, which om may have taken out of service. See
-	// Set.Welcomed.
+	// Set.ClearReturned.
 	Returned bool `json:",omitempty"`
 }
 
@@ -118,7 +118,8 @@ func (s state) vacated(path string) bool {
 	return wasRemoved && !isOccupied
 }
 
-// retire moves a member disk to Former. It does nothing if there is no such member.
+// retire moves a member disk to the list of former disks. successor is the id of its replacement, or "". retire does
+// nothing if there is no such member.
 func (s *state) retire(id, successor string) {
 	m := s.member(id)
 	if m == nil {
@@ -131,7 +132,7 @@ func (s *state) retire(id, successor string) {
 	if m.Lost != nil {
 		until = *m.Lost
 	}
-	surplus := max(0, len(s.Former)+1-Most)
+	surplus := max(0, len(s.Former)+1-Most) // the list is limited, so the oldest entries drop out
 	retired := Former{ID: id, Path: m.Path, Nodes: m.Nodes, Successor: successor, Until: until}
 	s.Former = append(s.Former[surplus:], retired)
 	s.drop(id)

@@ -67,8 +67,8 @@ func (s *Set) register(d *Disk) {
 	}
 }
 
-// become gives the folder the id under which the store uses its disk.
-func (d *Disk) become(id string) {
+// setID gives the folder the id under which the store uses its disk.
+func (d *Disk) setID(id string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.id = id
@@ -77,9 +77,9 @@ func (d *Disk) become(id string) {
 // tend examines the folders that have changed, admits those that belong to the store, and updates the labels.
 func (s *Set) tend(ctx context.Context) error {
 	for _, d := range s.all() {
-		if next := d.successor(); next != nil {
+		if next := d.renewIfDue(); next != nil {
 			s.register(next)
-			next.start(func() { _ = next.examine(&s.o) }) // a later round finds the result in the Disk
+			next.enqueue(func() { _ = next.examine(&s.o) }) // a later round finds the result in the Disk
 		}
 	}
 	for _, d := range s.answering() {
@@ -117,14 +117,14 @@ func (s *Set) describe(d *Disk, m Member) Member {
 func (s *Set) admit(ctx context.Context, d *Disk) {
 	refusal := s.checkReturn(ctx, d)
 	if refusal == nil {
-		if err := s.equip(ctx, d, d.label.Disk); err != nil {
+		if err := s.giveKeysAndID(ctx, d, d.label.Disk); err != nil {
 			d.Fail(err)
 		}
 		return
 	}
 	// The folder cannot return under an old id. But if a case below clears the refusal, it joins under a new id, and
 	// replaces the missing member old, if there is one.
-	old := s.missing(func(m Member) bool { return slices.Contains(m.Nodes, d.node) })
+	old := s.findMissingMember(func(m Member) bool { return slices.Contains(m.Nodes, d.node) })
 	if old == "" {
 		old = s.predecessor(d)
 	}
@@ -216,8 +216,8 @@ func (s *Set) checkAddable(d *Disk) error {
 	return d.checkNames()
 }
 
-// missing returns the id of the first member disk that matches and is gone, "" if there is none.
-func (s *Set) missing(matches func(Member) bool) string {
+// findMissingMember returns the id of the first member disk that matches and is gone, "" if there is none.
+func (s *Set) findMissingMember(matches func(Member) bool) string {
 	for _, m := range s.committed().Members {
 		here := func(d *Disk) bool { return d.ID() == m.ID && d.Ended() == nil }
 		if matches(m) && !slices.ContainsFunc(s.all(), here) {
@@ -231,63 +231,63 @@ func (s *Set) missing(matches func(Member) bool) string {
 // member that was last seen at the same path. If disks have changed their paths and another member has taken the path
 // of a missing one, no folder can appear there, so any empty folder replaces the missing member.
 func (s *Set) predecessor(d *Disk) string {
-	samePath := s.missing(func(m Member) bool { return m.Path == d.Path })
+	samePath := s.findMissingMember(func(m Member) bool { return m.Path == d.Path })
 	if samePath != "" || !d.blank() {
 		return samePath
 	}
-	return s.missing(func(m Member) bool {
+	return s.findMissingMember(func(m Member) bool {
 		other := s.at(m.Path)
 		isTaken := other != nil && other.ID() != ""
 		return isTaken && other.ID() != m.ID
 	})
 }
 
-// equip writes the keys to a folder, and gives it the id of a member disk.
-func (s *Set) equip(ctx context.Context, d *Disk, id string) error {
+// giveKeysAndID writes the keys to a folder, and gives it the id of a member disk.
+func (s *Set) giveKeysAndID(ctx context.Context, d *Disk, id string) error {
 	if err := s.checkKeysUnchanged(d); err != nil {
 		return err
 	}
 	err := onAll(ctx, s.o.patience, []*Disk{d}, s.writeKeyFiles)
 	if err == nil {
-		d.become(id)
+		d.setID(id)
 	}
 	return err
 }
 
-// join makes a folder a new member disk, in place of the member old unless that is "". A former member gets a
-// new id like any other disk, because its vote and its journal are outdated, but it keeps its datanodes.
+// join makes a folder a new member disk. old is the id of the member that it replaces, or "". A former member gets a
+// new id too, because its vote and its journal are outdated. But it keeps its datanodes.
 func (s *Set) join(ctx context.Context, d *Disk, old string) error {
 	if now := s.committed(); old == "" && len(now.Members) >= Most {
 		return ozerr.New(ozerr.InvalidRequest, "a store has at most %d disks", Most)
 	}
 	id := newID()
-	var earlier Former // stays empty unless the disk has been in the store before
+	var formerSelf Former // stays empty unless the disk has been in the store before
 	if former := s.committed().former(&d.contents); former != nil {
-		earlier = *former
+		formerSelf = *former
 	}
 	d.label = label{Disk: id, state: state{Store: s.committed().Store}}
-	if err := s.equip(ctx, d, id); err != nil {
+	if err := s.giveKeysAndID(ctx, d, id); err != nil {
 		return err
 	}
 	err := s.change(ctx, func(next *state) {
-		next.Former = slices.DeleteFunc(next.Former, func(f Former) bool { return f.ID == earlier.ID })
+		next.Former = slices.DeleteFunc(next.Former, func(f Former) bool { return f.ID == formerSelf.ID })
 		if m := next.member(old); m != nil && slices.Contains(m.Nodes, d.node) {
 			// The folder has the datanode of old. So it is the same disk with a damaged label, and no disk is replaced.
 			next.drop(old)
 		} else {
 			next.retire(old, id)
 		}
-		joining := Member{ID: id, Nodes: earlier.Nodes, Returned: earlier.ID != ""}
+		joining := Member{ID: id, Nodes: formerSelf.Nodes, Returned: formerSelf.ID != ""}
 		next.Members = append(next.Members, s.describe(d, joining))
 	})
 	if err == nil {
-		s.o.Log.Warn().Str("folder", d.Path).Bool("returned", earlier.ID != "").Msg("a disk has joined the store")
+		s.o.Log.Warn().Str("folder", d.Path).Bool("returned", formerSelf.ID != "").Msg("a disk has joined the store")
 	}
 	return err
 }
 
-// Welcomed clears Member.Returned, once om has put the member disk's datanodes back into service.
-func (s *Set) Welcomed(ctx context.Context, id string) error {
+// ClearReturned clears Member.Returned, once om has put the member disk's datanodes back into service.
+func (s *Set) ClearReturned(ctx context.Context, id string) error {
 	return s.change(ctx, func(next *state) {
 		if m := next.member(id); m != nil {
 			m.Returned = false
@@ -334,7 +334,7 @@ func (s *Set) add(ctx context.Context, d *Disk, force bool) error {
 	switch err := s.checkReturn(ctx, d); {
 	case err == nil:
 		s.register(d)
-		return errors.Join(s.equip(ctx, d, d.label.Disk), s.tend(ctx))
+		return errors.Join(s.giveKeysAndID(ctx, d, d.label.Disk), s.tend(ctx))
 	case errors.Is(err, errDiverged), errors.Is(err, errClone):
 		return ozerr.New(ozerr.InvalidRequest, "%s cannot be used: %v", d.Path, err)
 	}
@@ -358,7 +358,7 @@ func (s *Set) addAsNew(ctx context.Context, d *Disk, force bool) error {
 		return ozerr.New(ozerr.InvalidRequest, "%v", err)
 	}
 	s.register(d)
-	return s.join(ctx, d, s.missing(func(m Member) bool { return m.Path == d.Path }))
+	return s.join(ctx, d, s.findMissingMember(func(m Member) bool { return m.Path == d.Path }))
 }
 
 // Remove takes a member disk out of the store at once. If it has a copy of the journal, another disk gets one first.

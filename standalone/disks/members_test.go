@@ -259,11 +259,11 @@ func TestFailedAddIsTriedAgain(t *testing.T) {
 		t.Fatal("the folder was added")
 	}
 	s.must(os.Remove(obstacle))
-	if d := s.disk(3); d.retry.IsZero() {
+	if d := s.disk(3); d.retryAt.IsZero() {
 		t.Fatal("the folder is never tried again")
 	} else {
 		d.noteStat()
-		d.retry = time.Now()
+		d.retryAt = time.Now()
 	}
 	s.await("+++")
 }

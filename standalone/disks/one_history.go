@@ -38,37 +38,36 @@ func (s state) isBehind(l label) bool {
 	return isLater && !s.hasLeftJournal()
 }
 
-// compareHistories finds the disks of a clone that has run at the same paths, see identityFacts. The newest label may
-// be that of the clone, whose journal would then replace the real one. diverged is the path of a disk that has run as a
-// separate store. twoTimes names two groups of disks whose histories differ. Both are "" if the disks belong together.
+// compareHistories detects disks of a clone that has run at the same paths as the store. Otherwise the clone's journal
+// could replace the real one. diverged is the path of a disk that has run as a separate store. twoHistories names two
+// groups of disks with different histories, such as "/a /b and /c /d". Both are "" if the disks belong together.
 //
-// A crash explains at most one disk that lacks the reservation of a state which lists the disk as in use. Such disks
-// are taken for older copies only while they are a minority, and the state has not used their twins at other paths. In
-// a cluster, the labels do not decide about any data.
-func (s *Set) compareHistories(labelled []*Disk) (diverged, twoTimes string) {
-	now := s.auth.state
-	var newest, others []string
+// A disk may also merely be behind, after a crash or because an older copy was put back. Such disks are accepted while
+// they are a minority, unless the newest state has used them at other paths.
+func (s *Set) compareHistories(labelled []*Disk) (diverged, twoHistories string) {
+	newestState := s.auth.state
+	var upToDate, deviating []string
 	hasForked := false
 	for _, d := range labelled {
 		switch err := s.checkLabel(d.label); {
 		case errors.Is(err, errDiverged):
 			return d.Path, ""
 		case err != nil: // it is no disk of the store any more
-		case now.hasForkedFrom(d.label):
-			others = append(others, d.Path)
+		case newestState.hasForkedFrom(d.label):
+			deviating = append(deviating, d.Path)
 			hasForked = true
-		case d.label.Reserved >= now.Generation:
-			newest = append(newest, d.Path)
-		case slices.Contains(now.InUse, d.label.Disk): // the newest state lists the disk, but the disk has missed it
-			others = append(others, d.Path)
-			hasForked = hasForked || s.earlierPath(d, now) != ""
+		case d.label.Reserved >= newestState.Generation:
+			upToDate = append(upToDate, d.Path)
+		case slices.Contains(newestState.InUse, d.label.Disk): // the disk should have that state, but lacks it
+			deviating = append(deviating, d.Path)
+			hasForked = hasForked || s.earlierPath(d, newestState) != ""
 		}
 	}
-	areMerelyOlder := !hasForked && len(others) < max(len(newest), 1)
-	if now.hasLeftJournal() || areMerelyOlder {
+	areMerelyOlder := !hasForked && len(deviating) < max(len(upToDate), 1)
+	if newestState.hasLeftJournal() || areMerelyOlder { // in a cluster, the labels decide about no data
 		return "", ""
 	}
-	return "", join(newest...) + " and " + join(others...)
+	return "", join(upToDate...) + " and " + join(deviating...)
 }
 
 // isAhead reports whether a disk has a state that this running store has never written.

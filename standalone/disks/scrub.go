@@ -26,15 +26,15 @@ func (j Journal) Scrub() (damage []*ompb.Finding, err error) {
 	})
 	repairs = append(repairs, s.scrubKeys(j.ctx)...)
 	for _, name := range names {
-		m, failed := j.read(func(*journal) string { return name }) // reading repairs the damaged copies
-		if errors.Is(failed, errDamaged) {
+		file, readErr := j.read(func(*journal) string { return name }) // reading repairs the damaged copies
+		if errors.Is(readErr, errDamaged) {
 			s.noteDamaged(j.ctx)
-			damage = append(damage, &ompb.Finding{Severity: ompb.Finding_WARNING, Text: failed.Error()})
+			damage = append(damage, &ompb.Finding{Severity: ompb.Finding_WARNING, Text: readErr.Error()})
 			continue
 		}
-		err = errors.Join(err, failed)
-		if len(m.repairs) > 0 && !s.replaced(j.ctx, name) {
-			repairs = append(repairs, m.repairs...)
+		err = errors.Join(err, readErr)
+		if len(file.repairs) > 0 && !s.isAnyFileObsolete(j.ctx, name) {
+			repairs = append(repairs, file.repairs...)
 		}
 	}
 	for _, o := range repairs {
@@ -60,7 +60,7 @@ func (s *Set) scrubTail(ctx context.Context) (repairs []outcome[string]) {
 	files := &s.journal
 	all, _, _ := s.readCopies(ctx, s.copies(), files.tail)
 	for _, o := range all {
-		files.current[o.Disk] = bytes.Equal(o.value, padded(files.content))
+		files.current[o.Disk] = bytes.Equal(o.value, padded(files.tailContent))
 		if !files.current[o.Disk] && o.isConclusive(ctx) {
 			repairs = append(repairs, outcome[string]{o.Disk, filepath.Join(journalDir, files.tail), nil})
 		}
@@ -81,30 +81,31 @@ func (s *Set) scrubLabels(ctx context.Context) (repairs []outcome[string]) {
 	return repairs
 }
 
-// scrubKeys compares the key files on all disks with the keys in use, and returns an outcome for each wrong file.
+// scrubKeys compares the key files on all disks with the keys in use, and repairs damaged files. It returns one outcome
+// for each wrong file, with the name of the file as its value.
 func (s *Set) scrubKeys(ctx context.Context) (repairs []outcome[string]) {
-	otherThan := func(key []byte, all []outcome[[]byte]) []outcome[[]byte] {
-		return slices.DeleteFunc(slices.Clone(all), func(o outcome[[]byte]) bool {
+	differingFrom := func(key []byte, copies []outcome[[]byte]) []outcome[[]byte] {
+		return slices.DeleteFunc(slices.Clone(copies), func(o outcome[[]byte]) bool {
 			return o.err == nil && checksum(o.value) == checksum(key)
 		})
 	}
 	for name, key := range s.keys {
-		all := s.readEverywhere(ctx, name)
-		wrong := otherThan(key, all)
+		copies := s.readEverywhere(ctx, name)
+		wrong := differingFrom(key, copies)
 		if len(wrong) == 0 {
 			continue
 		}
-		isSameEverywhere := len(otherThan(wrong[0].value, all)) == 0
+		isSameEverywhere := len(differingFrom(wrong[0].value, copies)) == 0
 		if isSameEverywhere && keyfile.Keeps(wrong[0].value, key) {
 			continue // the operator has added a key on all disks, for the next start
 		}
-		halfAreRight := 2*len(wrong) <= len(all)
+		atLeastHalfAreRight := 2*len(wrong) <= len(copies)
 		for _, o := range wrong {
 			var err error
 			// Overwrite the file only if it is clearly damaged. If most disks differ, or the file has another valid
 			// key, an operator may have changed the key for the next start. Then the key in use is only saved beside
 			// it.
-			if halfAreRight && !isOtherKey(name, o.value, key) {
+			if atLeastHalfAreRight && !isOtherKey(name, o.value, key) {
 				wasRead := o.err == nil
 				err = s.Do(ctx, o.Disk, func() error { return s.replaceKey(o.Disk, name, o.value, wasRead) })
 			} else {

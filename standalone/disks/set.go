@@ -145,11 +145,11 @@ func (s *Set) change(ctx context.Context, edit func(*state)) error {
 func (s *Set) settle(ctx context.Context, edit func(*state)) error {
 	// This can take several steps: an unfinished change is completed before the edit, and an edit of the voters is
 	// followed by a step that drops the old voters (see state.Before).
-	edited := false
-	for !edited || !s.auth.settled() {
+	isEditCommitted := false
+	for !isEditCommitted || !s.auth.settled() {
 		next := s.auth.draft()
-		editing := !edited && s.auth.settled()
-		if editing && edit != nil {
+		stepHasEdit := !isEditCommitted && s.auth.settled()
+		if stepHasEdit && edit != nil {
 			edit(&next)
 		}
 		switch err := s.step(ctx, next); {
@@ -158,7 +158,7 @@ func (s *Set) settle(ctx context.Context, edit func(*state)) error {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case err == nil: // otherwise a disk has dropped out, and the next step is without it
-			edited = edited || editing
+			isEditCommitted = isEditCommitted || stepHasEdit
 		}
 	}
 	return nil
@@ -200,7 +200,8 @@ func (s *Set) step(ctx context.Context, next state) error {
 	return s.commit(ctx, next, disks)
 }
 
-// commit writes a state to the disks, which are then the ones in use.
+// commit makes next the state of the store by writing it to the labels of the disks. From then on, exactly these disks
+// count as in use. The error is errTooFew if they are no quorum.
 func (s *Set) commit(ctx context.Context, next state, disks []*Disk) error {
 	next.InUse = idsOf(disks)
 	isUnchanged := !s.auth.uncommitted && reflect.DeepEqual(next, s.auth.state)
@@ -213,9 +214,9 @@ func (s *Set) commit(ctx context.Context, next state, disks []*Disk) error {
 	// The random stamps of this state and its ancestors tell this store from a clone with the same generations.
 	next.Stamp = newID()
 	next.Earlier = s.auth.state.ancestry()
-	// A slow disk that is giving up its copy of the journal is not waited for. Usually late is nil.
-	late := s.slowDiskLeft(next)
-	disks = slices.DeleteFunc(slices.Clone(disks), func(d *Disk) bool { return d == late })
+	// A slow disk that is giving up its copy of the journal is not waited for. Usually there is none.
+	slowDisk := s.slowDiskLeft(next)
+	disks = slices.DeleteFunc(slices.Clone(disks), func(d *Disk) bool { return d == slowDisk })
 	// All disks reserve the generation before any gets the state, so that no generation is used twice after a crash.
 	if err := s.writeLabels(ctx, disks, func(l *label) { l.Reserved = next.Generation }); err != nil {
 		return err
@@ -224,10 +225,10 @@ func (s *Set) commit(ctx context.Context, next state, disks []*Disk) error {
 		return err
 	}
 	s.auth.commit(next)
-	if late != nil { // the slow disk gets its label in the background
-		l := label{Disk: late.label.Disk, Reserved: next.Generation, state: next}
-		late.label = l
-		late.start(func() { _ = late.storeLabel(l) }) // the next change leaves out a failed disk
+	if slowDisk != nil { // the slow disk gets its label in the background
+		l := label{Disk: slowDisk.label.Disk, Reserved: next.Generation, state: next}
+		slowDisk.label = l
+		slowDisk.enqueue(func() { _ = slowDisk.storeLabel(l) }) // the next change leaves out a failed disk
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

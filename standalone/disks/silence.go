@@ -52,7 +52,7 @@ func each[T any](ctx context.Context, p patience, hurry bool, disks []*Disk, f f
 	waiting := make(map[*Disk]bool, len(disks)) // true: the disk may have to spin up first
 	for _, d := range disks {
 		waiting[d] = d.asleep(p)
-		d.start(func() {
+		d.enqueue(func() {
 			value, err := f(d)
 			answers <- outcome[T]{d, value, err}
 		})

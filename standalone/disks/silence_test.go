@@ -31,7 +31,7 @@ func TestOnlyASilentDiskLosesItsCopy(t *testing.T) {
 			if took := time.Since(began); last.err != c.want || took != c.wait {
 				t.Errorf("%s: got %v after %v, want %v after %v", name, last.err, took, c.want, c.wait)
 			}
-			<-disks[0].start(func() {})
+			<-disks[0].enqueue(func() {})
 		})
 	}
 }

@@ -24,7 +24,7 @@ import (
 func Open(ctx context.Context, o Options) (*Set, error) {
 	s, labelled, err := examineAll(ctx, o)
 	if err == nil {
-		err = s.actOnIdentity(ctx)
+		err = s.recordMoveOrCopy(ctx)
 	}
 	if err == nil {
 		err = s.createOrResume(ctx, labelled)
@@ -76,7 +76,7 @@ func examineAll(ctx context.Context, o Options) (s *Set, labelled []*Disk, err e
 		if err := cmp.Or(ctx.Err(), row.err()); err != nil {
 			return s, nil, err
 		}
-		if row.name != rowSame {
+		if row.name != rowSame { // the store is not at its recorded paths
 			break // the store may be a copy, whose recorded paths lead to the disks of its original
 		}
 	}
@@ -109,17 +109,17 @@ func (s *Set) readLabels() (labelled []*Disk, added []string) {
 	return labelled, added
 }
 
-// actOnIdentity records that the store has moved or is a copy, because later starts no longer know the former paths.
+// recordMoveOrCopy records that the store has moved or is a copy, because later starts no longer know the former paths.
 // Such a store stops looking for added disks, which may be those of its original. A copy also gets the CopyFile.
-func (s *Set) actOnIdentity(ctx context.Context) error {
-	row := s.identity.decide()
-	if row.name != rowSame {
+func (s *Set) recordMoveOrCopy(ctx context.Context) error {
+	decision := s.identity.decide()
+	if decision.name != rowSame {
 		s.auth.state = s.auth.state.clone()
 		for i := range s.auth.state.Members {
 			s.auth.state.Members[i].Added = false
 		}
 	}
-	if row.name != rowCopy {
+	if decision.name != rowCopy {
 		return nil
 	}
 	return onAll(ctx, s.o.patience, slices.DeleteFunc(s.answering(), (*Disk).blank), func(d *Disk) error {
@@ -134,7 +134,7 @@ func IdentifyFolder(ctx context.Context, path string) error {
 	_ = folder.read() // the servers report unreadable files, and can restore some
 	s := &Set{o: Options{Paths: []string{path}, patience: defaultPatience()}, disks: []*Disk{folder}}
 	s.identity = s.gatherIdentity(ctx, nil, nil)
-	return cmp.Or(ctx.Err(), s.actOnIdentity(ctx))
+	return cmp.Or(ctx.Err(), s.recordMoveOrCopy(ctx))
 }
 
 // examinePaths adds a Disk for each path, and examines them all at once. It returns only the errors that must stop the
@@ -202,12 +202,13 @@ func (s *Set) resume(ctx context.Context, labelled []*Disk) error {
 		return err
 	}
 	if s.o.Role != nil { // a machine of a cluster needs no journal
-		return s.explain(s.leaveJournal(ctx))
+		return s.explain(s.finishJoiningCluster(ctx))
 	}
 	return s.explain(s.resumeJournal(ctx))
 }
 
-// recognise returns the disks that belong to the store, and gives them their ids.
+// recognise returns the disks that belong to the store, and gives them their ids. It also removes outdated copies of
+// the journal from s.auth.state.
 func (s *Set) recognise(labelled []*Disk) (members []*Disk, err error) {
 	now := &s.auth.state
 	// The labels are those of a cluster's machine, but the command line is that of a single server.
@@ -222,7 +223,7 @@ func (s *Set) recognise(labelled []*Disk) (members []*Disk, err error) {
 			now.Journal = slices.DeleteFunc(slices.Clone(now.Journal),
 				func(id string) bool { return id == d.label.Disk })
 		}
-		d.become(d.label.Disk)
+		d.setID(d.label.Disk)
 		members = append(members, d)
 	}
 	return members, nil
@@ -255,25 +256,25 @@ func (s *Set) explain(err error) error {
 	if denied := s.explainPermission(err); denied != nil {
 		return denied
 	}
-	var present, missing []string
+	var present, descriptions []string
 	for _, m := range s.auth.state.Members {
-		if d := s.working([]string{m.ID}); len(d) > 0 {
-			present = append(present, d[0].Path)
+		if found := s.working([]string{m.ID}); len(found) > 0 {
+			present = append(present, found[0].Path)
 		} else {
-			missing = append(missing, fmt.Sprintf("%s (%v)", m.Path, s.whyMissing(m)))
+			descriptions = append(descriptions, fmt.Sprintf("%s (%v)", m.Path, s.whyMissing(m)))
 		}
 	}
-	absent := len(missing)
-	command := "ozone admin disk recover " + strings.Join(present, " ")
+	missingCount := len(descriptions)
+	recoverCommand := "ozone admin disk recover " + strings.Join(present, " ")
 	if len(s.FoundReadOnly()) > 0 {
-		missing = append(missing, "of which the read-only ones still have their data: repair their file systems, "+
-			"or copy their folders to other disks")
+		descriptions = append(descriptions, "of which the read-only ones still have their data: "+
+			"repair their file systems, or copy their folders to other disks")
 	}
 	switch {
 	case errors.Is(err, errTooFew):
 		return ozerr.New(ozerr.Unavailable, "%d of %d disks are missing, and they may have newer data than the "+
 			"others: %s. Mount them, then start again. Only if they are lost for good, run: %s",
-			absent, len(s.auth.state.Members), strings.Join(missing, ", "), command)
+			missingCount, len(s.auth.state.Members), strings.Join(descriptions, ", "), recoverCommand)
 	case errors.Is(err, ErrFull):
 		return ozerr.New(ozerr.DiskFull, "%v. Free space on the full ones among %s, then start again",
 			err, strings.Join(present, " "))
@@ -281,13 +282,13 @@ func (s *Set) explain(err error) error {
 		return ozerr.New(ozerr.Unavailable, "%v. Missing disks: %s. Mount them or free space, then start again. "+
 			"Only if the metadata is lost for good, restore a backup: ozone admin om restore "+
 			"FOLDER/datanode-1/om-backup --to /tmp/restored; %s --metadata /tmp/restored",
-			err, cmp.Or(strings.Join(missing, ", "), "none"), command)
+			err, cmp.Or(strings.Join(descriptions, ", "), "none"), recoverCommand)
 	}
 	return err
 }
 
-// explainPermission returns the remedy if a start has failed with err, and a file could not be opened for lack of
-// permission. Otherwise it returns nil.
+// explainPermission advises a chown if a start has failed for lack of permission. It looks at err, the error of the
+// start, and at the error of each disk. It returns nil if err is nil, or if no permission was denied.
 func (s *Set) explainPermission(err error) error {
 	causes := []error{err}
 	folders := []string{}
@@ -295,13 +296,13 @@ func (s *Set) explainPermission(err error) error {
 		causes = append(causes, d.Trouble())
 		folders = append(folders, d.Path)
 	}
-	i := slices.IndexFunc(causes, func(cause error) bool { return errors.Is(cause, fs.ErrPermission) })
-	if err == nil || i < 0 {
+	denied := slices.IndexFunc(causes, func(cause error) bool { return errors.Is(cause, fs.ErrPermission) })
+	if err == nil || denied < 0 {
 		return nil
 	}
 	return ozerr.New(ozerr.Unavailable, "%v. The server may have run as another user before. Give the files to its "+
 		"present user, then start again: chown -R %d:%d %s",
-		causes[i], os.Geteuid(), os.Getegid(), strings.Join(folders, " "))
+		causes[denied], os.Geteuid(), os.Getegid(), strings.Join(folders, " "))
 }
 
 // Recover lets a stopped store continue with the disks in o.Paths, although the others may have newer data. It returns
@@ -322,7 +323,7 @@ func Recover(ctx context.Context, o Options, metadata string) (lost []string, er
 	if err := s.checkAllKnown(members); err != nil {
 		return nil, err
 	}
-	if err := s.actOnIdentity(ctx); err != nil {
+	if err := s.recordMoveOrCopy(ctx); err != nil {
 		return nil, err
 	}
 	if err := s.distributeKeys(ctx, members); err != nil {
@@ -352,8 +353,9 @@ func Recover(ctx context.Context, o Options, metadata string) (lost []string, er
 	return lost, s.restoreJournal(ctx, members, metadata)
 }
 
-// checkAllKnown returns an error if a named folder neither has a disk of the store, nor is the path of one. A recovery
-// gives up every disk that it does not find, so a mistyped name would cost a working disk.
+// checkAllKnown guards a recovery against a mistyped folder name. A recovery gives up every disk that it does not find,
+// so the mistake would cost a working disk. Each named folder must therefore hold one of the found disks, or be the
+// recorded path of a member.
 func (s *Set) checkAllKnown(found []*Disk) error {
 	known := map[string]bool{}
 	for _, d := range found {

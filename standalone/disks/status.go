@@ -20,12 +20,12 @@ type Status struct {
 	Stuck          error // why nothing can be written, nil if it can
 	NoSpaceForCopy bool  // the journal lacks a copy because no disk has space for it
 	Damaged        bool  // no copy has all of the journal; om is asked for a new base with its next entry
-	// Bearable is the number of disk losses that the store is designed to survive.
-	Bearable int
+	// ToleratedLosses is the number of disk losses that the store is designed to survive.
+	ToleratedLosses int
 	// FewCopies is set if the journal lacks copies although enough disks work, usually because copying is in progress.
 	FewCopies bool
 	// Unnamed lists the paths of members that are not in Options.Paths and that checkNoneAdded may fail to find. It is
-	// set only if the other members number at most Bearable, so that all of them could be lost.
+	// set only if the other members number at most ToleratedLosses, so that all of them could be lost.
 	Unnamed []string
 	// JournalBytes is the size of all copies of the journal.
 	JournalBytes uint64
@@ -51,7 +51,7 @@ func (s *Set) Status() Status {
 	inUse := s.InUse()
 	copies := wantedCopies(len(now.Members), s.o.Parity)
 	st.FewCopies = len(now.Journal) < min(len(inUse), copies)
-	st.Bearable = copies - 1
+	st.ToleratedLosses = copies - 1
 	for _, m := range now.Members {
 		st.Disks = append(st.Disks, s.memberInfo(m, now))
 	}
@@ -63,7 +63,7 @@ func (s *Set) Status() Status {
 		}
 	}
 	if s.o.Role != nil { // there is no journal, and the cluster survives the loss of all these disks
-		return Status{Disks: st.Disks, Former: st.Former, Bearable: len(now.Members)}
+		return Status{Disks: st.Disks, Former: st.Former, ToleratedLosses: len(now.Members)}
 	}
 	return st
 }

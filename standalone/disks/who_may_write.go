@@ -60,8 +60,8 @@ func (a *authority) propose(next *state) bool {
 	if before := a.state.voters(); !slices.Equal(before, next.voters()) {
 		next.Before = before // while the voters change, the old and the new ones must both agree
 	}
-	newVotersAgree := a.agree(next.voters(), next.InUse)
-	oldVotersAgree := next.Before == nil || a.agree(next.Before, next.InUse)
+	newVotersAgree := a.hasQuorum(next.voters(), next.InUse)
+	oldVotersAgree := next.Before == nil || a.hasQuorum(next.Before, next.InUse)
 	if !newVotersAgree || !oldVotersAgree {
 		return false
 	}
@@ -86,9 +86,9 @@ func (a *authority) commit(next state) {
 	a.uncommitted = false
 }
 
-// agree reports whether enough of the voting disks are in use to change the state, so that the absent ones cannot make
-// changes of their own.
-func (a *authority) agree(voters, inUse []string) bool {
+// hasQuorum reports whether the voting disks in use may change the state. They may if the absent disks cannot make
+// changes of their own: for example with 3 of 4 disks, and sometimes with 2 of 4.
+func (a *authority) hasQuorum(voters, inUse []string) bool {
 	if a.state.hasLeftJournal() { // in a cluster, the oms decide who may write
 		return len(inUse) > 0
 	}
@@ -102,13 +102,13 @@ func (a *authority) agree(voters, inUse []string) bool {
 		return len(common(present, a.steady)) == len(present)
 	}
 	// At a start, each of their labels must say that only this half was in use.
-	alone := 0
+	confirming := 0
 	for _, l := range a.labelsAtStart {
 		if slices.Contains(present, l.Disk) && slices.Equal(common(voters, l.InUse), present) {
-			alone++
+			confirming++
 		}
 	}
-	return alone == len(present)
+	return confirming == len(present)
 }
 
 // oneMayBeLate reports whether a proposed state may be committed before one of its disks has heard of it. The others

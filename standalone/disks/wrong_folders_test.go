@@ -30,7 +30,7 @@ func TestMountAboveAMissingFolderIsNoticed(t *testing.T) {
 	testenv.MountTmpfs(t, point, "1m")
 	testenv.Eventually(t, "the folder is examined again", func() bool {
 		d.watch()
-		return d.successor() != nil
+		return d.renewIfDue() != nil
 	})
 }
 

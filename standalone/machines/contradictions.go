@@ -80,8 +80,9 @@ func checkMasterKeys(own Greeting, answers []answer) error {
 	return nil
 }
 
-// hasOutvotedCredentials reports whether at least half of the running cluster members have other root credentials than
-// this machine, and none serves S3 with those of this machine.
+// hasOutvotedCredentials reports whether the cluster disagrees with this machine's root credentials. It does if at
+// least half of the running members have other credentials. But the credentials are accepted if any member already
+// serves S3 with them.
 func hasOutvotedCredentials(own Greeting, answers []answer) bool {
 	agreeing := 1 // this machine
 	differing := 0
@@ -163,9 +164,9 @@ func topologyDifference(own, other Greeting) string {
 	return ""
 }
 
-// unexpectedFolders returns an objection if this machine is empty, and the other machine knows it with entirely
-// different folders. With mistyped folders, a cluster member would pass for its own empty replacement. The result is ""
-// if the operator has confirmed the new folders.
+// unexpectedFolders guards against mistyped folders, with which a cluster member would pass for its own empty
+// replacement. It returns an objection if this machine is empty, and the other machine expects entirely different
+// folders here. The result is "" if the operator has marked the folders as new.
 func unexpectedFolders(own, other Greeting) string {
 	folders := own.Topology.Find(own.Host).Folders
 	expected := other.Topology.Find(own.Host)

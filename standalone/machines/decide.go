@@ -27,15 +27,15 @@ type Decision struct {
 // topology, and that its own disks are empty. An empty store also needs their word that the topology has missed no
 // store. So there is one founder, and no new store beside existing data.
 func decide(own Greeting, answers []answer) (Decision, error) {
-	p := count(own, answers)
+	p := groupAnswers(own, answers)
 	agreeing := len(p.members) + len(p.newcomers) + 1 // with this machine
 	switch {
 	case own.Role != nil: // this machine is a cluster member already
-		return resume(own, p)
+		return decideAsMember(own, p)
 	case len(p.objections) > agreeing: // the mistake is probably on this machine
 		return Decision{}, refusal(p.objections[0])
 	case len(p.members) > 0:
-		return join(own, p.members)
+		return decideAsNewcomer(own, p.members)
 	case len(p.objections) > 0:
 		return Decision{waitsFor: strings.Join(p.objections, "; ")}, nil
 	case len(p.silent) > 0:
@@ -56,9 +56,9 @@ type poll struct {
 	silent             []string
 }
 
-// count sorts the other machines by their answers: those that object to this machine, silent ones, cluster members, and
-// newcomers that are in no cluster yet.
-func count(own Greeting, answers []answer) (p poll) {
+// groupAnswers sorts the other machines by their answers: those that object to this machine, silent ones, cluster
+// members, and newcomers that are in no cluster yet.
+func groupAnswers(own Greeting, answers []answer) (p poll) {
 	for _, a := range answers {
 		switch why := contradiction(own, a); {
 		case why != "":
@@ -79,9 +79,9 @@ func count(own Greeting, answers []answer) (p poll) {
 	return p
 }
 
-// resume decides how a machine starts that is a cluster member already. It may start even if no other machine answers,
-// because the oms decide whether the cluster can work.
-func resume(own Greeting, p poll) (Decision, error) {
+// decideAsMember decides how a machine starts that is a cluster member already. It may start even if no other machine
+// answers, because the oms decide whether the cluster can work.
+func decideAsMember(own Greeting, p poll) (Decision, error) {
 	// Disks with another name are those of a renamed machine, unless a machine with that name still exists.
 	if was := own.Role.Host; was != own.Host && own.Topology.Find(was) != nil {
 		return Decision{}, refusal(fmt.Sprintf("%s is a disk of %s, but this machine is %s: mount the right disks, "+
@@ -97,8 +97,8 @@ func resume(own Greeting, p poll) (Decision, error) {
 	return Decision{Role: role, Keys: keysOf(p.members)}, nil
 }
 
-// join decides for a new machine that has found members of a cluster.
-func join(own Greeting, members []Greeting) (Decision, error) {
+// decideAsNewcomer decides for a new machine that has found members of a cluster.
+func decideAsNewcomer(own Greeting, members []Greeting) (Decision, error) {
 	first := members[0]
 	for _, other := range members {
 		if other.Cluster != first.Cluster {
@@ -146,8 +146,8 @@ func disputeOverKeys(members []Greeting) string {
 	return ""
 }
 
-// chooseFounder decides when all machines agree with this one, and none is in a cluster yet. The founder is the machine
-// with data, or else the first machine. The others wait for it.
+// chooseFounder decides which machine founds the cluster: the one with data, or else the first one. The others wait for
+// it. It is called when all machines agree with this one, and none is in a cluster yet.
 func chooseFounder(own Greeting, others []Greeting) (Decision, error) {
 	withData := slices.DeleteFunc(slices.Concat(others, []Greeting{own}), func(g Greeting) bool { return g.Data == "" })
 	founder := own.Topology[0].Host

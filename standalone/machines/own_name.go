@@ -70,8 +70,9 @@ func (g *Greeter) askWitnesses(ctx context.Context, own Greeting, answers []answ
 	return slices.DeleteFunc(witnesses, func(w witness) bool { return w.host == "" })
 }
 
-// checkName returns an error if a witness reaches another process under this machine's name, or if there are witnesses
-// and none reaches this process. It does no I/O.
+// checkName checks that the other machines reach this process under this machine's name. Each witness has dialled that
+// name. No witness may have reached another process, and at least one must have reached this one. Without witnesses,
+// the check passes.
 func checkName(own Greeting, witnesses []witness) error {
 	this := slices.IndexFunc(witnesses, func(w witness) bool { return w.process == own.Process })
 	other := slices.IndexFunc(witnesses, func(w witness) bool { return w.process != own.Process && w.process != "" })

@@ -62,9 +62,9 @@ func (r *Role) Settings(topology Topology) map[string]string {
 	return settings
 }
 
-// forMachine returns the role of the machine own in the cluster of r. If the machine of an om is no longer in the
-// topology, the om goes to the machine on which a cluster member knows it, or else to the newcomer that the operator
-// has marked as the replacement. Only one om can be replaced, because the two others must have the metadata.
+// forMachine returns this machine's role in the cluster of r. It also finds a new host for each om whose machine has
+// left the topology. A cluster member may know that host already. Otherwise it is the newcomer that the operator has
+// marked as the replacement. Only one om can be replaced, because the two others must have the metadata.
 func (r *Role) forMachine(own Greeting, members, newcomers []Greeting) (*Role, error) {
 	role := &Role{Cluster: r.Cluster, Host: own.Host, OMs: slices.Clone(r.OMs)}
 	var vacant []int // the indexes of the oms without a machine

@@ -11,8 +11,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 )
 
-// configureSchemes sets the schemes of erasure coding that MinIO's variables ask for, unless the user has configured
-// them in Ozone's way. mostShards returns on how many disks a stripe with some parity can be.
+// configureSchemes translates MinIO's variables for storage classes, such as EC:2, into schemes of erasure coding. The
+// user's own settings take precedence. mostShards returns the largest possible number of shards for a given parity.
 func configureSchemes(c *conf.Config, env *environment, mostShards func(parity int) int) error {
 	const classes = "mini.s3g.storage.classes"
 	// That setting is a list of CLASS=scheme, to which the variable for reduced redundancy adds one entry.

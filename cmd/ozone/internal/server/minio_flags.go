@@ -75,26 +75,26 @@ func flagWarnings(flags *pflag.FlagSet) (warnings []string) {
 	return warnings
 }
 
-// WithLeadingSwitches returns args so that root finds the command in "minio --quiet server". cobra takes the word
-// after a flag that it does not know yet for the value of that flag, so the switches before "server" get a value.
-// The arguments of other commands are returned as they are.
+// WithLeadingSwitches lets boolean flags stand before the command, as in "minio --quiet server". cobra would take
+// "server" for the value of --quiet. So the flag is rewritten as --quiet=true. The arguments of other commands are
+// returned as they are.
 func WithLeadingSwitches(root *cobra.Command, args []string) []string {
-	at := slices.Index(args, commandName)
+	commandAt := slices.Index(args, commandName)
 	server, _, err := root.Find([]string{commandName})
-	if at < 1 || err != nil {
+	if commandAt < 1 || err != nil {
 		return args
 	}
-	changed := slices.Clone(args)
-	for i, arg := range args[:at] {
+	rewritten := slices.Clone(args)
+	for i, arg := range args[:commandAt] {
 		name, isLong := strings.CutPrefix(arg, "--")
 		flag := server.Flags().Lookup(name)
 		isSwitch := flag != nil && flag.Value.Type() == "bool"
 		if isLong && isSwitch {
-			changed[i] += "=true"
+			rewritten[i] += "=true"
 		}
 	}
-	if found, _, _ := root.Find(changed); found != server { // "server" was only an argument of another command
+	if found, _, _ := root.Find(rewritten); found != server { // "server" was only an argument of another command
 		return args
 	}
-	return changed
+	return rewritten
 }

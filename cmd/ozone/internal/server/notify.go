@@ -24,9 +24,9 @@ func (p properties) ignore(names ...string) {
 	}
 }
 
-// notificationTargets returns the targets of bucket notifications, in the form of the setting
-// mini.om.notification.targets. They get events in the format of MinIO. A target has one variable for
-// each property, such as MINIO_NOTIFY_WEBHOOK_ENDPOINT_ID. Without an id it is "_".
+// notificationTargets translates MinIO's variables for bucket notifications into the entries of
+// mini.om.notification.targets, such as "ORDERS=minio:kafka://host/topic". The prefix "minio:" selects MinIO's format
+// of events. A target without an id is named "_".
 func (e *environment) notificationTargets() ([]string, error) {
 	var targets []string
 	for _, name := range slices.Sorted(maps.Keys(e.values)) {
