@@ -77,7 +77,7 @@ func TestANewCopyNeedsEveryFile(t *testing.T) {
 func TestEveryEntryAfterTheBaseIsKept(t *testing.T) {
 	for name, forget := range map[string]func(*journal){"trim": (*journal).trim, "drop": (*journal).dropPrevious} {
 		for base := uint64(1); base <= 10; base++ {
-			j := journal{tail: logName(10), files: map[string]int64{
+			j := journal{tail: logName(10), fileSizes: map[string]int64{
 				logName(1): 1, logName(4): 1, logName(7): 1, partName(base, 0) + lastPart: 1,
 			}}
 			next := j.logWith(base + 1)
