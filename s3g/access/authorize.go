@@ -223,16 +223,16 @@ func (a *Control) AllowSource(r *request.Request, on *request.Resource, src clie
 	if !a.Secure || lookupFailed {
 		return nil
 	}
-	read := Need{Action: "s3:GetObject", Bucket: o.Bucket, Ref: src, Object: o, copied: true}
 	if lookupErr != nil {
 		// The source does not exist, so its bucket needs a lookup of its own.
-		var err error
-		if read.Bucket, err = a.store.GetBucket(r.Context(), src.BucketRef, ""); err != nil {
+		b, err := a.store.GetBucket(r.Context(), src.BucketRef, "")
+		if err != nil {
 			return request.SourceError(src, r, err)
 		}
-		read.Object = nil
+		return a.Decide(r, on, Need{Action: "s3:GetObject", Bucket: b, Ref: src, copied: true})
 	}
-	if err := a.Decide(r, on, read); err != nil || lookupErr != nil {
+	read := Need{Action: "s3:GetObject", Bucket: o.Bucket, Ref: src, Object: o, copied: true}
+	if err := a.Decide(r, on, read); err != nil {
 		return err
 	}
 	if !copiesTags || len(o.Meta.Tags) == 0 {
@@ -273,16 +273,27 @@ func (a *Control) question(r *request.Request, on *request.Resource, n Need) *au
 	if n.Object == nil && authz.NeedsObject(n.Action) { // a missing object has no tags, not those of the request
 		keys.object = new(client.Object)
 	}
-	// Parts take some condition keys from their upload. The other cases are for policies in MinIO's language: Alias is
-	// the action that MinIO asks for instead, and OrAlias a second one that it also accepts.
 	switch r.Op {
-	case "UploadPart", "UploadPartCopy", "CompleteMultipartUpload":
+	case "UploadPart", "UploadPartCopy", "CompleteMultipartUpload": // these take some condition keys from their upload
 		keys.upload = func() (client.Upload, error) { return a.UploadOf(r, on) }
+	}
+	addMinIOExceptions(q, r, n.Action)
+	q.ConditionKeys = keys
+	if o := n.Object; o != nil {
+		q.Object = &authz.Object{Owner: ObjectOwner(o), Grants: grantsOf(o.ACL), New: n.isNew}
+	}
+	return q
+}
 
+// addMinIOExceptions notes in q how MinIO authorizes the operation of r, for the policies in MinIO's language. q.Alias
+// is the action that MinIO asks for in place of action. q.OrAlias is a second one that MinIO also accepts.
+func addMinIOExceptions(q *authz.Question, r *request.Request, action string) {
+	switch r.Op {
 	case "HeadBucket":
 		q.OrAlias = "s3:HeadBucket"
 	case "ListObjectVersions":
-		if n.Action == r.Action && q.Past == nil {
+		isListingItself := action == r.Action // and not a decision about a listed object
+		if isListingItself && q.Past == nil {
 			q.OrAlias = "s3:ListBucket"
 		}
 	case "GetObjectAttributes":
@@ -294,11 +305,6 @@ func (a *Control) question(r *request.Request, on *request.Resource, n Need) *au
 		// MinIO refuses anonymous forms whatever its policies say.
 		q.NotOnMinIO = q.Caller == ""
 	}
-	q.ConditionKeys = keys
-	if o := n.Object; o != nil {
-		q.Object = &authz.Object{Owner: ObjectOwner(o), Grants: grantsOf(o.ACL), New: n.isNew}
-	}
-	return q
 }
 
 // pastOf describes the earlier state of the bucket that n reads, for the decision.

@@ -118,26 +118,30 @@ func (k *Service) Wrap(ctx context.Context, key sse.DataKey, spec Spec) (e clien
 		e.WrappedKey, e.KeyID = k.cfg.ClusterKeys.Wrap(key)
 		e.KeyChecksum = k.cfg.ClusterKeys.Checksum(e.KeyID)
 	default:
-		// aws:kms uses Vault if there is one, and otherwise the cluster keys.
-		if err := k.checkSupportsKMS(); err != nil {
-			return e, err
-		}
-		e = client.Encryption{
-			Kind: sse.KindKMS, Algorithm: request.AlgorithmKMS, Context: spec.context, BucketKey: spec.bucketKey,
-		}
-		if k.cfg.KMS != nil {
-			var wrapped sse.VaultWrapped
-			wrapped, err = k.cfg.KMS.Wrap(ctx, spec.KeyID, spec.context, key)
-			e.WrappedKey = wrapped.Ciphertext
-			e.KeyID = wrapped.KeyID
-			e.KeyChecksum = wrapped.KeyChecksum
-			if err != nil && ctx.Err() == nil {
-				k.noteFailedWrap(spec, e.KeyID, err)
-			}
-		} else {
-			e.WrappedKey, e.KeyID, err = k.cfg.ClusterKeys.WrapKMS(spec.KeyID, spec.context, key)
-			e.KeyChecksum = k.cfg.ClusterKeys.Checksum(e.KeyID)
-		}
+		return k.wrapForKMS(ctx, key, spec)
+	}
+	return e, nil
+}
+
+// wrapForKMS encrypts a data key for aws:kms. It uses Vault if there is one, and otherwise the cluster keys.
+func (k *Service) wrapForKMS(ctx context.Context, key sse.DataKey, spec Spec) (e client.Encryption, err error) {
+	if err := k.checkSupportsKMS(); err != nil {
+		return e, err
+	}
+	e = client.Encryption{
+		Kind: sse.KindKMS, Algorithm: request.AlgorithmKMS, Context: spec.context, BucketKey: spec.bucketKey,
+	}
+	if k.cfg.KMS == nil {
+		e.WrappedKey, e.KeyID, err = k.cfg.ClusterKeys.WrapKMS(spec.KeyID, spec.context, key)
+		e.KeyChecksum = k.cfg.ClusterKeys.Checksum(e.KeyID)
+		return e, kmsError(err)
+	}
+	wrapped, err := k.cfg.KMS.Wrap(ctx, spec.KeyID, spec.context, key)
+	e.WrappedKey = wrapped.Ciphertext
+	e.KeyID = wrapped.KeyID
+	e.KeyChecksum = wrapped.KeyChecksum
+	if err != nil && ctx.Err() == nil { // a canceled request says nothing about Vault
+		k.noteFailedWrap(spec, e.KeyID, err)
 	}
 	return e, kmsError(err)
 }

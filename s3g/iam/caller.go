@@ -129,17 +129,20 @@ func (d *Directory) Caller(ctx context.Context, name string) (*Caller, error) {
 		return nil, err
 	}
 	if u := s.Identity(User, name); u != nil {
-		name = u.ARN()
-	} else if u := s.AccessKeyOwner(name); u != nil {
+		return d.callerOf(ctx, s, u.ARN())
+	}
+	if u := s.AccessKeyOwner(name); u != nil {
 		if caller := s.withKey(client.Credential{User: u.Name}, name, d.now()); caller != nil {
 			return caller, nil
 		}
 		return nil, ozerr.New(ozerr.InvalidArgument,
 			"The access key %s may do nothing: it is inactive or has expired.", name)
-	} else if !strings.HasPrefix(name, "arn:") {
-		name = arnPrefix + "user/" + name
 	}
-	return d.callerOf(ctx, s, name)
+	if strings.HasPrefix(name, "arn:") {
+		return d.callerOf(ctx, s, name)
+	}
+	// The name may be that of a user of "ozone s3", whom only om knows.
+	return d.callerOf(ctx, s, arnPrefix+"user/"+name)
 }
 
 // callerOf returns the caller with an ARN, which may also be that of a user without a document.
@@ -280,8 +283,7 @@ func (s *State) session(base *Caller, t *token) *Caller {
 	}
 	// Other requests share base, so the session gets copies of the caller, its principal and its condition keys.
 	c := *base
-	p := *base.principal()
-	c.Principal = &p
+	c.Principal = new(*base.principal())
 	c.Temporary = true
 	c.WebIdentity = t.WebIdentity
 	c.actor = cmp.Or(s.actorOf(t.WebIdentity), base.String())
@@ -293,34 +295,45 @@ func (s *State) session(base *Caller, t *token) *Caller {
 	for _, tag := range t.Tags {
 		c.ConditionKeys["aws:principaltag/"+strings.ToLower(tag.Key)] = []string{tag.Value}
 	}
+	// With GetSessionToken and single sign-on, the caller is still the user.
 	switch t.Kind {
 	case roleSession:
-		c.ID = base.ID + ":" + t.Session
-		c.ARN = stsPrefix + "assumed-role/" + t.Name + "/" + t.Session
-		c.User = ""
-		c.ConditionKeys["aws:principaltype"] = []string{"AssumedRole"}
-		// A role has no access key, so the token carries the expiry of the key that began the session.
-		c.accessKey.Expires = t.KeyExpires
-		if t.Provider != "" {
-			c.ConditionKeys["aws:federatedprovider"] = []string{t.Provider}
-		}
+		c.becomeRoleSession(t)
 	case federatedSession:
-		c.ID = identity.AccountID + ":" + t.Session
-		c.ARN = stsPrefix + "federated-user/" + t.Session
-		c.User = ""
-		c.ConditionKeys["aws:principaltype"] = []string{"FederatedUser"}
-		c.ConditionKeys["aws:principalarn"] = []string{c.ARN}
-		delete(c.ConditionKeys, "aws:username")
-	default: // GetSessionToken and single sign-on: still the user
-		return &c
+		c.becomeFederatedUser(t)
 	}
-	c.ConditionKeys["aws:userid"] = []string{c.ID}
-	// The session is a principal of its own. Its user or role becomes a parent: a policy that names a parent applies to
-	// the session too, but does not override the session's limits.
-	p.Parents = append(slices.Clone(p.Parents), p.Entities...)
-	p.Entities = []authz.Entity{entityOf(c.ARN), {Kind: authz.ID, Name: c.ID}}
-	p.Name = c.ARN
 	return &c
+}
+
+// becomeRoleSession turns c, a private copy of a role's caller, into the session of that role with the token t.
+func (c *Caller) becomeRoleSession(t *token) {
+	c.becomeSession(c.ID+":"+t.Session, stsPrefix+"assumed-role/"+t.Name+"/"+t.Session)
+	c.ConditionKeys["aws:principaltype"] = []string{"AssumedRole"}
+	// A role has no access key, so the token carries the expiry of the key that began the session.
+	c.accessKey.Expires = t.KeyExpires
+	if t.Provider != "" {
+		c.ConditionKeys["aws:federatedprovider"] = []string{t.Provider}
+	}
+}
+
+// becomeFederatedUser turns c, a private copy of a user's caller, into a session from GetFederationToken.
+func (c *Caller) becomeFederatedUser(t *token) {
+	c.becomeSession(identity.AccountID+":"+t.Session, stsPrefix+"federated-user/"+t.Session)
+	c.ConditionKeys["aws:principaltype"] = []string{"FederatedUser"}
+	c.ConditionKeys["aws:principalarn"] = []string{c.ARN}
+	delete(c.ConditionKeys, "aws:username")
+}
+
+// becomeSession gives c the id and the ARN of a session. The user or role behind the session becomes a parent. A policy
+// that names a parent applies to the session too, but does not override the session's limits.
+func (c *Caller) becomeSession(id, arn string) {
+	c.ID = id
+	c.ARN = arn
+	c.User = ""
+	c.ConditionKeys["aws:userid"] = []string{id}
+	c.Principal.Parents = append(slices.Clone(c.Principal.Parents), c.Principal.Entities...)
+	c.Principal.Entities = []authz.Entity{entityOf(arn), {Kind: authz.ID, Name: id}}
+	c.Principal.Name = arn
 }
 
 // limitOf returns the limit that the policies of a session put on it.

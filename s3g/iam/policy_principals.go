@@ -47,11 +47,9 @@ func (d *Directory) resolve(ctx context.Context, s *State, e authz.Entity) (stri
 	if entity := resolvePermanent(e); entity != "" {
 		return entity, nil
 	}
-	bareName := e.Name[strings.LastIndexByte(e.Name, '/')+1:] // the name without its path
-	query := client.UserQuery{Name: e.Name}
 	switch e.Kind {
 	case authz.Role:
-		if r := s.Identity(Role, bareName); r != nil && entityOf(r.ARN()) == e {
+		if r := s.Identity(Role, nameWithoutPath(e)); r != nil && entityOf(r.ARN()) == e {
 			return r.entity().String(), nil
 		}
 		return noEntity, nil
@@ -65,11 +63,22 @@ func (d *Directory) resolve(ctx context.Context, s *State, e authz.Entity) (stri
 		if u := s.grantees()[e.Name]; u != nil {
 			return u.entity().String(), nil
 		}
-		query = client.UserQuery{CanonicalID: e.Name}
+		return d.resolveUser(ctx, s, e, client.UserQuery{CanonicalID: e.Name})
 	}
+	return d.resolveUser(ctx, s, e, client.UserQuery{Name: e.Name})
+}
+
+// nameWithoutPath returns "alice" for the user or role "team/alice".
+func nameWithoutPath(e authz.Entity) string { return e.Name[strings.LastIndexByte(e.Name, '/')+1:] }
+
+// resolveUser returns the permanent id of the user e, such as "id/AIDA…", or noEntity. It first looks among the
+// documents of IAM in s, and then sends the query to om.
+func (d *Directory) resolveUser(ctx context.Context, s *State, e authz.Entity, query client.UserQuery) (string, error) {
 	// A user of IAM matches only if e has the user's path too.
-	if u := s.Identity(User, bareName); u != nil && slices.Contains(authz.UserEntities(u.Path, u.Name, false), e) {
-		return u.entity().String(), nil
+	const asOwner = false
+	namesake := s.Identity(User, nameWithoutPath(e))
+	if namesake != nil && slices.Contains(authz.UserEntities(namesake.Path, namesake.Name, asOwner), e) {
+		return namesake.entity().String(), nil
 	}
 	// Only om knows the users without a document, and finds a user by the canonical id of its name.
 	u, err := d.store.GetUser(ctx, query)

@@ -134,23 +134,30 @@ func (s *State) claimedPolicies(claims map[string]any, claim string) (arns []str
 			arns = append(arns, p.ARN())
 		}
 	}
-	// The group "/interns" does not get the policy "interns". If that policy has a Deny, the person would have more
-	// rights than intended, so the sign-in is refused.
-	// looseSpelling trims slashes and spaces, and puts commas around each name, so that Contains matches whole names.
-	mentioned := looseSpelling(strings.Join(claimValues(claims[claim]), ","))
-	for name, p := range s.policies {
-		if !p.parsed.HasDeny() || !strings.Contains(mentioned, looseSpelling(name)) {
-			continue
-		}
-		if s.attachable(name) == nil || !slices.Contains(arns, p.ARN()) {
-			return nil, accessDenied("The claim %q may mean the policy %q, which has a Deny, "+
-				"but a comma, a slash or a space makes the name unclear.", claim, name)
-		}
+	if err := s.checkNoDenyMissed(claims, claim, arns); err != nil {
+		return nil, err
 	}
 	if len(arns) == 0 {
 		return nil, accessDenied("The claim %q of the identity token names no policy of this store.", claim)
 	}
 	return slices.Compact(slices.Sorted(slices.Values(arns))), nil
+}
+
+// checkNoDenyMissed refuses a sign-in if the person would escape a Deny merely by the spelling of a claim. For example,
+// the group "/interns" does not get the policy "interns". granted has the ARNs of the policies that the person gets.
+func (s *State) checkNoDenyMissed(claims map[string]any, claim string, granted []string) error {
+	// looseSpelling turns "/interns, dev" into ",interns,dev,", so Contains matches whole names.
+	mentioned := looseSpelling(strings.Join(claimValues(claims[claim]), ","))
+	for name, p := range s.policies {
+		if !p.parsed.HasDeny() || !strings.Contains(mentioned, looseSpelling(name)) {
+			continue
+		}
+		if s.attachable(name) == nil || !slices.Contains(granted, p.ARN()) {
+			return accessDenied("The claim %q may mean the policy %q, which has a Deny, "+
+				"but a comma, a slash or a space makes the name unclear.", claim, name)
+		}
+	}
+	return nil
 }
 
 // looseSpelling returns names with a comma before and after each, and without the spaces and slashes around them.

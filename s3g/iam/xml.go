@@ -29,22 +29,23 @@ const timeFormat = "2006-01-02T15:04:05Z"
 // write writes the fields as XML elements. It omits empty values, because clients fail on empty elements.
 func (f fields) write(b *bytes.Buffer) {
 	for _, e := range f {
-		switch v := e.value.(type) {
-		case string:
-			if v == "" {
-				continue
-			}
-		case time.Time:
-			if v.IsZero() {
-				continue
-			}
-		case fields:
-			if v == nil {
-				continue
-			}
+		if !isEmptyValue(e.value) {
+			writeElement(b, e.name, e.value)
 		}
-		writeElement(b, e.name, e.value)
 	}
+}
+
+// isEmptyValue reports whether a response omits the value. Lists, numbers and booleans are always sent.
+func isEmptyValue(value any) bool {
+	switch v := value.(type) {
+	case string:
+		return v == ""
+	case time.Time:
+		return v.IsZero()
+	case fields:
+		return v == nil
+	}
+	return false
 }
 
 func writeElement(b *bytes.Buffer, name string, value any) {

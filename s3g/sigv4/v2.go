@@ -16,12 +16,13 @@ import (
 
 // parseHeaderV2 parses `AWS AKID:signature`. rest is the header after "AWS ".
 func parseHeaderV2(r *http.Request, header, rest string) (Auth, error) {
-	colon := strings.LastIndexByte(rest, ':') // the access key may have one too
-	key := rest[:max(colon, 0)]
-	signature := rest[colon+1:]
-	hasSignature := colon >= 0 && signature != ""
+	var key, signature string
+	if colon := strings.LastIndexByte(rest, ':'); colon >= 0 { // the last one, because the access key may have one too
+		key = rest[:colon]
+		signature = rest[colon+1:]
+	}
 	switch {
-	case !hasSignature || strings.ContainsAny(rest, " \t"):
+	case signature == "" || strings.ContainsAny(rest, " \t"):
 		return Auth{}, s3err.Argument("Authorization", header,
 			"AWS authorization header is invalid.  Expected AwsAccessKeyId:signature")
 	case key == "":

@@ -25,15 +25,12 @@ func Sends(h http.Header) bool { return h["Accept-Language"] != nil || h["Sec-Fe
 // if the browser does not name it. It returns "" for all other requests: those of programs and of people,
 // and those of pages from host, from this machine or from the local network.
 func Page(h http.Header, host string) string {
-	// Over plain HTTP, browsers send this header only to localhost. Without it, Origin or Referer must show where the
-	// request comes from.
 	site := h.Get("Sec-Fetch-Site")
 	page := cmp.Or(h.Get("Origin"), h.Get("Referer"))
-	crossSite := site == "cross-site"
-	if site == "" {
-		crossSite = page != "" // for now; the hosts are compared below
-	}
-	if !Sends(h) || !crossSite {
+	// Over plain HTTP, browsers send Sec-Fetch-Site only to localhost. Without it, the host of the page decides below.
+	onlyPageKnown := site == "" && page != ""
+	mayBeCrossSite := site == "cross-site" || onlyPageKnown
+	if !Sends(h) || !mayBeCrossSite {
 		return ""
 	}
 	u, err := url.Parse(page)

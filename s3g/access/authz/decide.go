@@ -210,18 +210,22 @@ func (q *Question) restricted() bool {
 	return q.Bucket.Policy.Public()
 }
 
-// needsConsent reports whether only the bucket policy can allow the action, even if the caller owns the object. In
-// another user's bucket, this holds for changing tags, on which policies and lifecycle rules depend, and for an ACL
-// that shares the object: the right to write objects does not include the right to publish them.
-func (q *Question) needsConsent() bool {
+// tagsOrSharesObject reports whether the action changes an object's tags, or sets an ACL that shares the object.
+func (q *Question) tagsOrSharesObject() bool {
 	switch q.Action {
 	case "s3:PutObjectAcl", "s3:PutObjectVersionAcl":
-		if !q.Shares {
-			return false
-		}
+		return q.Shares
 	case "s3:PutObjectTagging", "s3:PutObjectVersionTagging", "s3:DeleteObjectTagging", "s3:DeleteObjectVersionTagging":
-		// Every change of tags goes on to the checks below.
-	default:
+		return true
+	}
+	return false
+}
+
+// needsConsent reports whether the action needs an Allow in the bucket policy, even if the caller owns the object. That
+// is so for tagging or sharing an object in another user's bucket. Tags steer that user's policies and lifecycle rules,
+// and the right to write objects does not include the right to publish them.
+func (q *Question) needsConsent() bool {
+	if !q.tagsOrSharesObject() {
 		return false
 	}
 	// A bucket ACL that lets everyone write counts as consent for anonymous uploads, as from forms of web pages.

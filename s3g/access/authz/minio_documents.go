@@ -112,11 +112,7 @@ func BucketFromMinIO(document []byte) (text []byte, omitted []int, err error) {
 	all := p.Statement
 	p.Statement = nil
 	for i, s := range all {
-		// Everybody is written as "*", {"AWS": "*"} or {"AWS": ["*"]}.
-		if named, ok := s.Principal.(map[string]any); ok {
-			s.Principal = named["AWS"]
-		}
-		if list, _ := s.Principal.([]any); s.Principal != "*" && !slices.Contains(list, "*") {
+		if !includesEverybody(s.Principal) {
 			omitted = append(omitted, i+1)
 			continue
 		}
@@ -127,6 +123,15 @@ func BucketFromMinIO(document []byte) (text []byte, omitted []int, err error) {
 		text, err = json.Marshal(p)
 	}
 	return text, omitted, err
+}
+
+// includesEverybody reports whether a decoded Principal has a "*", as in "*", {"AWS": "*"} or {"AWS": ["*"]}.
+func includesEverybody(principal any) bool {
+	if byKind, ok := principal.(map[string]any); ok {
+		principal = byKind["AWS"]
+	}
+	list, _ := principal.([]any)
+	return principal == "*" || slices.Contains(list, "*")
 }
 
 // ForMinIO returns a stored policy as MinIO and its clients read it, and whether it is in MinIO's language. If it is

@@ -254,40 +254,52 @@ func (s *statement) acceptsAction(action string) bool {
 	return !s.notAction && isIneffective(action)
 }
 
-// parseResources parses the resources. Those of a bucket policy must be the bucket,
-// arn:aws:s3:::BUCKET, or objects in it.
+// parseResources parses the value of Resource or NotResource into s.resources.
 func (s *statement) parseResources(n *node, l language, variables bool) error {
 	values, ok := n.strings()
 	if !ok {
 		return malformed("Policy has invalid resource")
 	}
+	normalize := l.bucketPolicyResource
+	if l.iam {
+		normalize = identityPolicyResource
+	}
 	for _, v := range values {
-		// Identity policies keep whole ARNs, of any service.
-		if l.iam {
-			complete := strings.Count(v, ":") >= arnFields-1 || strings.Contains(v, "*") // * may stand for fields
-			isARN := strings.HasPrefix(v, "arn:") && complete
-			if v != "*" && !isARN {
-				return malformed("Resource %s must be in ARN format or \"*\".", v)
-			}
-			if name, ok := strings.CutPrefix(v, "arn:aws:iam:::"); ok { // as in Ceph's ARNs
-				v = "arn:aws:iam::" + identity.AccountID + ":" + name
-			}
-			s.resources = append(s.resources, newPattern(v, withWildcards, variables))
-			continue
+		resource, err := normalize(v)
+		if err != nil {
+			return err
 		}
-		// Bucket policies keep only "bucket/key". MinIO also accepts a bare "*" in them.
-		if l.minio && v == "*" {
-			v = bucketARN + v
-		}
-		path, ok := resourcePath(v)
-		name, _, _ := strings.Cut(path, "/")
-		ofOtherBucket := l.bucket != "" && !glob(name, l.bucket)
-		if !ok || ofOtherBucket {
-			return malformed("Policy has invalid resource")
-		}
-		s.resources = append(s.resources, newPattern(path, withWildcards, variables))
+		s.resources = append(s.resources, newPattern(resource, withWildcards, variables))
 	}
 	return nil
+}
+
+// identityPolicyResource checks a resource of an identity policy, and returns it as "*" or a whole ARN of any service.
+func identityPolicyResource(v string) (string, error) {
+	complete := strings.Count(v, ":") >= arnFields-1 || strings.Contains(v, "*") // * may stand for fields
+	isARN := strings.HasPrefix(v, "arn:") && complete
+	if v != "*" && !isARN {
+		return "", malformed("Resource %s must be in ARN format or \"*\".", v)
+	}
+	if name, ok := strings.CutPrefix(v, "arn:aws:iam:::"); ok { // Ceph's ARNs omit the account
+		return "arn:aws:iam::" + identity.AccountID + ":" + name, nil
+	}
+	return v, nil
+}
+
+// bucketPolicyResource checks that a resource of a bucket policy is the bucket or objects in it. It returns
+// "bucket/key" for "arn:aws:s3:::bucket/key".
+func (l language) bucketPolicyResource(v string) (string, error) {
+	if l.minio && v == "*" { // only MinIO accepts a bare "*"
+		v = bucketARN + v
+	}
+	path, ok := resourcePath(v)
+	name, _, _ := strings.Cut(path, "/")
+	ofOtherBucket := l.bucket != "" && !glob(name, l.bucket)
+	if !ok || ofOtherBucket {
+		return "", malformed("Policy has invalid resource")
+	}
+	return path, nil
 }
 
 // resourcePath returns the part of a resource after arn:PARTITION:s3:REGION:ACCOUNT:. Region and

@@ -166,27 +166,17 @@ func cutEnd(s, part string) (string, bool) {
 	return s[:at], ok && rest == ""
 }
 
-// cutThrough returns what follows the first characters in s that part matches. Parts with ? need the
-// algorithm Shift-And: bit n of found is set if the first n+1 characters of part match the last ones
-// that were read.
+// cutThrough finds the first match of part in s, and returns the text after it. part may have the wildcard ?, but no *.
+// For example, s = "abcde" and part = "b?" give "de".
 func cutThrough(s, part string) (string, bool) {
 	if !strings.Contains(part, question) {
 		_, after, ok := strings.Cut(s, part)
 		return after, ok
 	}
-	masks := map[string]*big.Int{} // for each character, bit n is set if it matches position n of part
-	length := 0
-	for ; part != ""; length++ {
-		_, n := utf8.DecodeRuneInString(part)
-		char := part[:n]
-		part = part[n:]
-		mask := cmp.Or(masks[char], new(big.Int))
-		masks[char] = mask.SetBit(mask, length, 1)
-	}
-	anyChar := masks[question] // every character matches at these positions
-	for _, mask := range masks {
-		mask.Or(mask, anyChar)
-	}
+	// This is the algorithm Shift-And. Bit n of found says that the text so far ends with the first n+1 characters of
+	// part.
+	masks, length := positionMasks(part)
+	anyChar := masks[question] // the mask of the characters that part does not have
 	found := new(big.Int)
 	for s != "" {
 		_, n := utf8.DecodeRuneInString(s)
@@ -201,6 +191,24 @@ func cutThrough(s, part string) (string, bool) {
 		}
 	}
 	return s, false
+}
+
+// positionMasks returns a bit mask for each character of part, and the length of part in characters. Bit n is set if
+// the character matches at position n. part must have a ?. In "a?b", a gets the bits 0 and 1, and b the bits 1 and 2.
+func positionMasks(part string) (masks map[string]*big.Int, length int) {
+	masks = map[string]*big.Int{}
+	for ; part != ""; length++ {
+		_, n := utf8.DecodeRuneInString(part)
+		char := part[:n]
+		part = part[n:]
+		mask := cmp.Or(masks[char], new(big.Int))
+		masks[char] = mask.SetBit(mask, length, 1)
+	}
+	anyChar := masks[question] // every character matches at these positions
+	for _, mask := range masks {
+		mask.Or(mask, anyChar)
+	}
+	return masks, length
 }
 
 // glob is match for a pattern without variables.

@@ -82,9 +82,13 @@ func (s Handlers) mustKeep(r *request.Request, on *request.Resource, id string) 
 		}
 		id = up.VersionID
 	}
+	if id == "" {
+		return false, nil
+	}
 	ref := r.CurrentRef()
 	ref.VersionID = id
-	return id != "" && s.Access.Allow(r.Unrecorded(), on, "s3:DeleteObject", ref) != nil, nil
+	mayDelete := s.Access.Allow(r.Unrecorded(), on, "s3:DeleteObject", ref) == nil
+	return !mayDelete, nil
 }
 
 // maxClockSkew is how far the date of a copy may be ahead, as for signatures. Until that date, the copy hides the

@@ -170,38 +170,53 @@ func (b *bucketImport) compare(ctx context.Context) error {
 	return b.compareSettings(ctx, afterObjects)
 }
 
-// compareObjects compares all keys that either store lists, several at a time. It then compares the keys in the file
-// b.Keys, in which the operator names objects that the source's listings hide.
+// compareObjects compares the objects of the bucket in both stores. The source's listings can hide objects, so the
+// operator may name more keys in the file b.Keys.
 func (b *bucketImport) compareObjects(ctx context.Context) error {
-	g, gctx := errgroup.WithContext(ctx)
-	g.SetLimit(b.Threads)
-	// This is for the keys that the source's listing lacks. Only those from the file must exist at the source.
-	lookUpAndCompare := func(key string, mustBeAtSource bool) {
-		g.Go(func() error {
-			o := objectImport{bucketImport: b, key: key}
-			source, here, err := b.find(gctx, key)
-			missing := mustBeAtSource && source == nil
-			if err == nil && missing {
-				err = errors.New("the source does not have this key")
-			}
-			if err != nil {
-				return b.reportOrStop(gctx, o.difference(kindUnknown, version{}), err)
-			}
-			return b.compareObject(gctx, key, source, here)
-		})
-	}
-	onlyAtDestination := func(key string) { lookUpAndCompare(key, false) }
-	listed := func(o object, here []version) {
-		g.Go(func() error { return b.compareObject(gctx, o.key, o.versions, here) })
-	}
-	err := b.eachListed(gctx, onlyAtDestination, listed)
-	if err = cmp.Or(g.Wait(), err); err != nil || b.Keys == "" {
+	if err := b.compareListedKeys(ctx); err != nil || b.Keys == "" {
 		return err
 	}
-	g, gctx = errgroup.WithContext(ctx) // Wait has canceled the first context
+	return b.compareKeysInFile(ctx)
+}
+
+// compareListedKeys compares all keys that either store lists, several at a time.
+func (b *bucketImport) compareListedKeys(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(b.Threads)
-	err = b.eachKey(gctx, func(key string) { lookUpAndCompare(key, true) })
+	onlyAtDestination := func(key string) {
+		const mustBeAtSource = false
+		g.Go(func() error { return b.lookUpAndCompare(ctx, key, mustBeAtSource) })
+	}
+	listedAtSource := func(o object, here []version) {
+		g.Go(func() error { return b.compareObject(ctx, o.key, o.versions, here) })
+	}
+	err := b.eachListed(ctx, onlyAtDestination, listedAtSource)
 	return cmp.Or(g.Wait(), err)
+}
+
+// compareKeysInFile compares the keys in the operator's file b.Keys, several at a time.
+func (b *bucketImport) compareKeysInFile(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(b.Threads)
+	err := b.eachKey(ctx, func(key string) {
+		const mustBeAtSource = true
+		g.Go(func() error { return b.lookUpAndCompare(ctx, key, mustBeAtSource) })
+	})
+	return cmp.Or(g.Wait(), err)
+}
+
+// lookUpAndCompare asks both stores for the versions of one key, and compares them.
+func (b *bucketImport) lookUpAndCompare(ctx context.Context, key string, mustBeAtSource bool) error {
+	source, here, err := b.find(ctx, key)
+	missing := mustBeAtSource && source == nil
+	if err == nil && missing {
+		err = errors.New("the source does not have this key")
+	}
+	if err != nil {
+		o := objectImport{bucketImport: b, key: key}
+		return b.reportOrStop(ctx, o.difference(kindUnknown, version{}), err)
+	}
+	return b.compareObject(ctx, key, source, here)
 }
 
 // eachListed calls listed for the objects in the source's listing, and unlisted for the other keys of the destination.

@@ -93,8 +93,7 @@ func (o *objectImport) compare(ctx context.Context) error {
 	}
 	misorderedSeconds := o.misplaced(unpaired)
 	// The newest version is copied first, so that clients never get an older one as the current version.
-	newest := max(len(o.source)-1, 0)
-	for _, v := range slices.Concat(o.source[newest:], o.source[:newest]) {
+	for _, v := range lastToFront(o.source) {
 		i, found := unpaired[destinationID(v.ID)]
 		// Without versions, ids mean nothing, and the only candidate is the counterpart.
 		if !o.versioned {
@@ -122,14 +121,21 @@ func (o *objectImport) compare(ctx context.Context) error {
 	return nil
 }
 
+// lastToFront returns a copy of versions with the last one at the front: 1, 2, 3 becomes 3, 1, 2.
+func lastToFront(versions []version) []version {
+	last := max(len(versions)-1, 0)
+	return slices.Concat(versions[last:], versions[:last])
+}
+
 // compareHistory handles the destination's older versions of an object if the source has no versions. A version that
 // equals the source's object stays: it is the copy, which a client has overwritten since. Other copies are extra, and
 // the versions that clients have written are no difference.
 func (o *objectImport) compareHistory(ctx context.Context, older []version) error {
 	for _, v := range older {
-		if slices.ContainsFunc(o.source, func(s version) bool {
+		isOriginal := func(s version) bool {
 			return s.SameContent(v) && wholeSeconds(s.Date).Equal(wholeSeconds(v.Date))
-		}) {
+		}
+		if slices.ContainsFunc(o.source, isOriginal) {
 			continue
 		}
 		const isHistory = true
@@ -301,10 +307,11 @@ func (o *objectImport) onlyHere(ctx context.Context, v version, isHistory bool) 
 
 // sourceHas asks the source for the original of a copy.
 func (o *objectImport) sourceHas(ctx context.Context, v version) (found bool, err error) {
-	if !o.versioned && len(o.source) > 0 { // without versions, the listed object is all that the source has
-		return false, nil
-	} else if !o.versioned {
-		v.ID = ""
+	if !o.versioned {
+		if len(o.source) > 0 { // the listed object is all that the source has, and v is not its copy
+			return false, nil
+		}
+		v.ID = "" // asks for the object itself, because the source does not know the destination's ids
 	}
 	err = o.patience.retry(ctx, func() error {
 		_, err := o.from.head(ctx, v)

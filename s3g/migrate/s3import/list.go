@@ -91,10 +91,11 @@ func (s *store) listed(ctx context.Context, bucket, key string, versions bool) (
 // hide, but then only its current version.
 func (s *store) find(ctx context.Context, bucket, key string, versions bool) ([]version, error) {
 	found, err := s.listed(ctx, bucket, key, versions)
-	var info minio.ObjectInfo
 	if found != nil {
 		return found, nil
-	} else if err == nil {
+	}
+	var info minio.ObjectInfo
+	if err == nil { // the listing lacks the key, but a HEAD may find it
 		info, err = s.Core.StatObject(ctx, bucket, key, minio.StatObjectOptions{})
 	}
 	status := s3client.Status(err)

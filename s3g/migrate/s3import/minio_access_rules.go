@@ -18,8 +18,11 @@ const ignorePublicACLs = `<PublicAccessBlockConfiguration><IgnorePublicAcls>true
 // hasMinIORules reports whether the source decides about access like MinIO. The admin API (b.minio) does not prove
 // that, because another Mini Ozone has it too. Only a real MinIO lacks public access blocks.
 func (b *bucketImport) hasMinIORules(ctx context.Context) (bool, error) {
-	if !b.minio || b.from == nil { // for an export, there is no server to ask
-		return b.minio, nil
+	if !b.minio {
+		return false, nil
+	}
+	if b.from == nil { // the source is an export in MinIO's format, so there is no server to ask
+		return true, nil
 	}
 	_, err := b.from.Send(ctx, request{Method: http.MethodGet, Bucket: b.name,
 		Query: url.Values{"publicAccessBlock": {""}}})

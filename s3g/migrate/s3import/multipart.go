@@ -141,9 +141,9 @@ func (b *bucketImport) copyParts(ctx context.Context, c copied, upload *s3client
 		})
 	}
 	err := upload.PutParts(ctx, p.count, b.Threads, send)
-	// With a size of 0, the parts are requested by their numbers. If the original upload skipped some numbers, the copy
-	// starts again with byte ranges.
-	if p.size == 0 && missingPart(err) {
+	byPartNumber := p.size == 0 // otherwise, the parts are guessed byte ranges
+	// If the original upload skipped some part numbers, the copy starts again with byte ranges.
+	if byPartNumber && missingPart(err) {
 		guessed := guessPieces(c.Size, p.count)
 		guessed.opaque = p.opaque
 		return b.copyParts(ctx, c, upload, guessed)
@@ -160,7 +160,7 @@ func (b *bucketImport) copyParts(ctx context.Context, c copied, upload *s3client
 		return fmt.Errorf("the parts have %d bytes, the object has %d", size, c.Size)
 	case joinedETag(upload.Parts) == c.ETag:
 		return nil
-	case !p.opaque && p.size == 0:
+	case byPartNumber && !p.opaque:
 		// These are the original parts and their ETags are MD5s, so the content must differ.
 		return errors.New("the copied parts do not match the ETag of the object")
 	default: // the part size was guessed, or the ETags are no MD5s, so the difference proves nothing

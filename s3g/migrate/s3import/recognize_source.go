@@ -29,16 +29,16 @@ func (im *importer) findMinIO(ctx context.Context) error {
 	if im.minio {
 		return nil
 	}
-	// A proxy may block the admin API. But every MinIO shows the same owner in its list of buckets.
-	if errors.Is(err, api.ErrNoAPI) {
-		var list []byte
-		list, err = im.rawBucketList(ctx)
-		im.minio = bytes.Contains(list, []byte(minioOwner))
-		if err == nil {
-			return nil
-		}
+	if !errors.Is(err, api.ErrNoAPI) {
+		return im.storeError(im.from, err)
 	}
-	return im.storeError(im.from, err)
+	// A proxy may block the admin API. But every MinIO shows the same owner in its list of buckets.
+	list, err := im.rawBucketList(ctx)
+	im.minio = bytes.Contains(list, []byte(minioOwner))
+	if err != nil {
+		return im.storeError(im.from, err)
+	}
+	return nil
 }
 
 // rawBucketList returns the source's response to ListBuckets, whose owner minio-go drops.

@@ -234,26 +234,41 @@ func nilIfEmpty(name string, doc []byte) ([]byte, error) {
 
 // set sets a configuration of a bucket, or removes it if doc is nil.
 func (s *store) set(ctx context.Context, bucket, name string, doc []byte) error {
-	if doc == nil { // these settings have no DELETE, and are removed with an empty document; for others, doc stays nil
-		doc = map[string][]byte{
-			"notification": []byte("<NotificationConfiguration/>"), "logging": []byte("<BucketLoggingStatus/>"),
-			"versioning": versioningDocument(minio.Suspended), "quota": api.NewQuota(0).JSON(),
-		}[name]
+	if doc == nil {
+		return s.removeSetting(ctx, bucket, name)
 	}
-	r := request{Method: http.MethodDelete, Bucket: bucket, Query: url.Values{name: {""}}}
-	switch {
-	case name == "quota":
-		_, err := s.admin.Send(ctx, http.MethodPut, "set-bucket-quota", url.Values{"bucket": {bucket}}, doc)
-		return err
-	case doc != nil:
-		r.Method = http.MethodPut
-		r.Body = bytes.NewReader(doc)
-		r.Size = int64(len(doc))
-		sum := md5.Sum(doc)
-		r.Header = http.Header{"Content-Md5": {base64.StdEncoding.EncodeToString(sum[:])}}
-	case name == "object-lock":
+	return s.putSetting(ctx, bucket, name, doc)
+}
+
+// removeSetting removes a configuration of a bucket. Some have no DELETE, and get a document that turns them off.
+func (s *store) removeSetting(ctx context.Context, bucket, name string) error {
+	switch name {
+	case "notification":
+		return s.putSetting(ctx, bucket, name, []byte("<NotificationConfiguration/>"))
+	case "logging":
+		return s.putSetting(ctx, bucket, name, []byte("<BucketLoggingStatus/>"))
+	case "versioning":
+		return s.putSetting(ctx, bucket, name, versioningDocument(minio.Suspended))
+	case "quota":
+		return s.putSetting(ctx, bucket, name, api.NewQuota(0).JSON())
+	case "object-lock":
 		return errLockStays
 	}
+	_, err := s.Send(ctx, request{Method: http.MethodDelete, Bucket: bucket, Query: url.Values{name: {""}}})
+	return err
+}
+
+// putSetting sends the document of a bucket's configuration to the store.
+func (s *store) putSetting(ctx context.Context, bucket, name string, doc []byte) error {
+	if name == "quota" { // only MinIO's admin API has quotas
+		_, err := s.admin.Send(ctx, http.MethodPut, "set-bucket-quota", url.Values{"bucket": {bucket}}, doc)
+		return err
+	}
+	r := request{Method: http.MethodPut, Bucket: bucket, Query: url.Values{name: {""}}}
+	r.Body = bytes.NewReader(doc)
+	r.Size = int64(len(doc))
+	sum := md5.Sum(doc)
+	r.Header = http.Header{"Content-Md5": {base64.StdEncoding.EncodeToString(sum[:])}}
 	_, err := s.Send(ctx, r)
 	return err
 }

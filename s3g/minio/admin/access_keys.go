@@ -242,9 +242,12 @@ func keyInfo(c *call) (task, error) {
 
 // accessKeyInfo is keyInfo for "mc admin accesskey info", which also wants to know what kind of key it is.
 func accessKeyInfo(c *call) (task, error) {
-	info, err := keyInfo(c)
+	describeKey, err := keyInfo(c)
+	if err != nil {
+		return nil, err
+	}
 	return func() (any, error) {
-		shown, err := info()
+		shown, err := describeKey()
 		if err != nil {
 			return nil, err
 		}
@@ -253,7 +256,7 @@ func accessKeyInfo(c *call) (task, error) {
 			UserType     string `json:"userType"`
 			UserProvider string `json:"userProvider"`
 		}{shown.(key), "Service Account", "builtin"}, nil
-	}, err
+	}, nil
 }
 
 func keysOf(u *iam.Identity) []key {

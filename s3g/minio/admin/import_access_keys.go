@@ -9,8 +9,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
 
-// addKey imports an access key for its user, k.Parent. If a key with this name exists here but must not stay, it is
-// removed from the export (i.Keys), so that findExtras reports it.
+// addKey imports an access key for its user, k.Parent. If the key cannot be imported, the store may still have an older
+// key with its name and the wrong rights. Such a key is reported as extra.
 func (i *importer) addKey(name string, k api.Key) error {
 	ownerHere := i.state.AccessKeyOwner(name)
 	if reason := i.whyKeysUnsupported(k.Parent); reason != "" {
@@ -20,14 +20,14 @@ func (i *importer) addKey(name string, k api.Key) error {
 		}
 		// The existing key has the rights of another user, or those of root.
 		if ownerHere.Name != k.Parent || i.iam.IsRoot(ownerHere.Name) {
-			delete(i.Keys, name) // an earlier key with this name is now extra
+			i.markKeyExtra(name)
 		}
 		return nil
 	}
 	policy, err := limitOf(&k)
 	if err != nil {
 		i.unsupported(api.KeyEntity, name, "%v", err)
-		delete(i.Keys, name) // a copy from before it got this policy has more rights, and is now extra
+		i.markKeyExtra(name) // an earlier import may have copied the key without this policy, and so with more rights
 		return nil
 	}
 	wanted := client.AccessKey{ID: name, Secret: k.SecretKey, Inactive: k.Status == api.Off}
@@ -39,22 +39,31 @@ func (i *importer) addKey(name string, k api.Key) error {
 		return err
 	}
 	ok, err := i.reconcile(api.KeyEntity, name, differs, func() error {
-		// replaceKey updates the existing key. If that belongs to the wrong user, it is removed there, and added below.
-		if ownerHere != nil {
-			err := i.iam.Directory().Change(i.ctx, iam.User, ownerHere.Name, func(_ *iam.Tx, u *iam.Identity) error {
-				return replaceKey(u, k.Parent, &wanted, details)
-			})
-			if err != nil || ownerHere.Name == k.Parent {
-				return err
-			}
-		}
-		return i.iam.AddAccessKey(i.ctx, k.Parent, wanted, details)
+		return i.storeKey(ownerHere, k.Parent, &wanted, details)
 	})
 	if ok {
 		i.result.Added.Keys = append(i.result.Added.Keys, name)
 	}
 	return err
 }
+
+// storeKey gives the access key wanted to a user. ownerHere has a key with that id now, or is nil.
+func (i *importer) storeKey(ownerHere *iam.Identity, user string, wanted *client.AccessKey,
+	details iam.AccessKeyDetails) error {
+	if ownerHere != nil {
+		// replaceKey updates the key if it belongs to the right user. Otherwise it removes the key, to be added below.
+		err := i.iam.Directory().Change(i.ctx, iam.User, ownerHere.Name, func(_ *iam.Tx, u *iam.Identity) error {
+			return replaceKey(u, user, wanted, details)
+		})
+		if err != nil || ownerHere.Name == user {
+			return err
+		}
+	}
+	return i.iam.AddAccessKey(i.ctx, user, *wanted, details)
+}
+
+// markKeyExtra makes findExtras report the store's access key with this name, by dropping the key from the export.
+func (i *importer) markKeyExtra(name string) { delete(i.Keys, name) }
 
 // whyKeysUnsupported returns why the access keys of a user cannot be copied, "" if they can.
 func (i *importer) whyKeysUnsupported(user string) string {

@@ -51,21 +51,28 @@ func importBuckets(c *call) (any, error) {
 	}
 	o := s3import.Options{To: c.endpoint(), Overwrite: c.Query.Get("overwrite") == "true",
 		Accept: []string{s3import.Extra + " *"}, // as on MinIO, a file only adds
-		Report: func(d s3import.Difference) {
-			// A difference becomes the error of its setting, or else of its bucket. Trimming drops the separator beside
-			// an empty part.
-			status := result.Buckets[d.Bucket]
-			if s := status.Setting(d.Setting); s != nil && !d.Accepted {
-				s.Error = strings.TrimSuffix("is "+d.Kind+": "+d.Reason, ": ")
-			} else if !d.Accepted {
-				status.Error = strings.TrimPrefix(status.Error+"; "+d.String(), "; ")
-			}
-		}}
+		Report: func(d s3import.Difference) { noteDifference(result.Buckets[d.Bucket], d) },
+	}
 	err = s3import.Unzipped(c.ctx, c.Body, files, o, new(s3import.Progress))
 	if err != nil && ozerr.CodeOf(err) != s3import.Incomplete { // remaining differences are in the result
 		return nil, err
 	}
 	return result, nil
+}
+
+// noteDifference records a remaining difference in the status of its bucket. It becomes the error of its setting, or
+// else a part of the bucket's error.
+func noteDifference(status *api.BucketStatus, d s3import.Difference) {
+	setting := status.Setting(d.Setting)
+	if d.Accepted {
+		return
+	}
+	// Trimming drops the separator beside an empty part.
+	if setting != nil {
+		setting.Error = strings.TrimSuffix("is "+d.Kind+": "+d.Reason, ": ")
+	} else {
+		status.Error = strings.TrimPrefix(status.Error+"; "+d.String(), "; ")
+	}
 }
 
 // exportBuckets returns a zip file with the settings of one bucket or of all.

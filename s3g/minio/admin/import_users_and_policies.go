@@ -73,14 +73,14 @@ func importIAM(version2, dryRun bool) func(c *call) (task, error) {
 			if err := i.run(); err != nil {
 				return nil, err
 			}
-			if failed := i.result.Failed.All(); !version2 && len(failed) > 0 {
+			if version2 {
+				return i.result, nil
+			}
+			if failed := i.result.Failed.All(); len(failed) > 0 {
 				return nil, s3err.InvalidRequest.Withf("Everything was imported except: %s.",
 					strings.Join(failed, "; "))
 			}
-			if !version2 {
-				return nil, nil
-			}
-			return i.result, nil
+			return nil, nil
 		}, nil
 	}
 }
@@ -200,17 +200,26 @@ func (i *importer) reconcile(entity, name string, differs map[string]bool, write
 	if mayWrite && !i.dryRun {
 		// If only this entity is refused, the import reports it and goes on. Any other error ends the import.
 		err := write()
-		if e, ok := errors.AsType[*ozerr.Error](err); ok && e.Code == ozerr.InvalidArgument {
-			d.Refusal = e.Message
-		} else if e := iam.AsError(err); e != nil {
-			d.Refusal = e.Message
-		} else {
+		reason, refused := entityRefusal(err)
+		if !refused {
 			return err == nil, err
 		}
+		d.Refusal = reason
 	}
 	// The difference remains: the write was refused or not permitted, or this is a dry run.
 	i.result.Add(d)
 	return i.dryRun, nil
+}
+
+// entityRefusal reports whether err means that om or IAM does not accept one entity, and why.
+func entityRefusal(err error) (reason string, refused bool) {
+	if e, ok := errors.AsType[*ozerr.Error](err); ok && e.Code == ozerr.InvalidArgument {
+		return e.Message, true
+	}
+	if e := iam.AsError(err); e != nil {
+		return e.Message, true
+	}
+	return "", false
 }
 
 // placeholder stands in for a policy that cannot be copied. Tokens of single sign-on still name the policy. They

@@ -56,14 +56,17 @@ func serverInfo(c *call) (any, error) {
 // disksOfCluster returns the disks that the datanodes have reported, or nil if all are on one host.
 func (c *call) disksOfCluster() (disks []client.StoreDisk, _ error) {
 	nodes, err := c.Store.ListNodes(c.ctx)
+	if err != nil {
+		return nil, err
+	}
 	nodes = slices.DeleteFunc(nodes, func(n client.NodeInfo) bool {
 		wasReplaced := n.OpState == "DECOMMISSIONING" && n.Health != "HEALTHY"
 		hasLeft := n.OpState == "DECOMMISSIONED" || wasReplaced
 		return n.IsBackup() || hasLeft
 	})
 	severalHosts := slices.ContainsFunc(nodes, func(n client.NodeInfo) bool { return n.Host != nodes[0].Host })
-	if err != nil || !severalHosts {
-		return nil, err
+	if !severalHosts {
+		return nil, nil
 	}
 	for _, n := range nodes {
 		if len(n.Disks) == 0 { // the datanode has not reported to this leader
@@ -84,16 +87,20 @@ func (c *call) disksOfCluster() (disks []client.StoreDisk, _ error) {
 // describeDrives returns the disks as MinIO's drives in one erasure set, and the summary of them.
 func describeDrives(st client.ClusterStatus, host string) (drives []any, backend map[string]any) {
 	if len(st.Disks) == 0 {
-		return []any{map[string]any{"endpoint": host, "state": "ok", "totalspace": st.CapacityBytes,
-				"usedspace": st.UsedBytes, "availspace": st.FreeBytes}},
-			map[string]any{"backendType": "FS", "onlineDisks": 1}
+		// Without a list of disks, the whole store appears as one drive.
+		wholeStore := map[string]any{
+			"endpoint": host, "state": "ok", "totalspace": st.CapacityBytes, "usedspace": st.UsedBytes,
+			"availspace": st.FreeBytes,
+		}
+		return []any{wholeStore}, map[string]any{"backendType": "FS", "onlineDisks": 1}
 	}
 	offline := 0
 	for _, d := range st.Disks {
-		state := "ok"
 		if d.ID == "" { // the disk does not belong to the store
 			continue
-		} else if d.State == client.DiskLost {
+		}
+		state := "ok"
+		if d.State == client.DiskLost {
 			state = "offline"
 			offline++
 		}

@@ -72,10 +72,10 @@ func (s *Service) IdentifyScraper(r *request.Request) error {
 		r.Auth.AccessKey = claims.Subject
 		err = s.Access.Identify(r, "", func(secret string) error { return verifyScraper(raw, secret) })
 	}
-	switch refused, ok := errors.AsType[*ozerr.Error](err); {
-	case ok: // om does not respond
-		return refused
-	case err != nil:
+	if omFailure, ok := errors.AsType[*ozerr.Error](err); ok { // says nothing about the token
+		return omFailure
+	}
+	if err != nil {
 		return s3err.AccessDenied.Wrap(err).With("The token for metrics is invalid or has expired.")
 	}
 	r.WithCaller()

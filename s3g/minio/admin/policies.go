@@ -56,10 +56,12 @@ func (c *call) policy(name string) (*iam.Policy, error) {
 	return nil, noSuchPolicy(name)
 }
 
-// removePolicy returns the task that deletes the policy in the URL. The task runs only if the URL is valid and the
-// caller is authorized.
+// removePolicy returns the task that deletes the policy in the URL.
 func removePolicy(c *call) (task, error) {
 	name, err := c.namedPolicy()
+	if err != nil {
+		return nil, err
+	}
 	return func() (any, error) {
 		if _, err := c.policy(name); err != nil {
 			return nil, err
@@ -70,13 +72,15 @@ func removePolicy(c *call) (task, error) {
 			err = s3err.InvalidRequest.Withf("The policy %s is built in.", name)
 		}
 		return nil, err
-	}, err
+	}, nil
 }
 
-// policyInfo returns the task that shows the policy in the URL. The task runs only if the URL is valid and the caller
-// is authorized.
+// policyInfo returns the task that shows the policy in the URL.
 func policyInfo(c *call) (task, error) {
 	name, err := c.namedPolicy()
+	if err != nil {
+		return nil, err
+	}
 	return func() (any, error) {
 		p, err := c.policy(name)
 		if err != nil {
@@ -89,7 +93,7 @@ func policyInfo(c *call) (task, error) {
 		return map[string]any{
 			"PolicyName": p.Name, "Policy": document, "CreateDate": p.Created, "UpdateDate": p.Updated,
 		}, nil
-	}, err
+	}, nil
 }
 
 func listPolicies(c *call) (any, error) {
@@ -200,29 +204,34 @@ func changePolicies(attach bool) func(c *call) (task, error) {
 			if errNoPolicy != nil {
 				return nil, errNoPolicy
 			}
-			err := c.iam.Directory().Change(c.ctx, h.kind, h.name, func(tx *iam.Tx, i *iam.Identity) error {
-				if !attach {
-					i.Attached = slices.DeleteFunc(i.Attached, func(arn string) bool {
-						return slices.Contains(wanted, arn)
-					})
-					return nil
-				}
-				for _, arn := range wanted {
-					if err := tx.Attach(i, arn); err != nil {
-						return err
-					}
-				}
-				return nil
-			})
-			result := map[string]any{"updatedAt": time.Now().UTC()}
 			if attach {
-				result["policiesAttached"] = in.Policies
-			} else {
-				result["policiesDetached"] = in.Policies
+				err := c.attachAll(h, wanted)
+				return map[string]any{"updatedAt": time.Now().UTC(), "policiesAttached": in.Policies}, err
 			}
-			return result, err
+			err := c.detachAll(h, wanted)
+			return map[string]any{"updatedAt": time.Now().UTC(), "policiesDetached": in.Policies}, err
 		}, nil
 	}
+}
+
+// attachAll attaches policies to the user or group h, in one change.
+func (c *call) attachAll(h holder, policyARNs []string) error {
+	return c.iam.Directory().Change(c.ctx, h.kind, h.name, func(tx *iam.Tx, i *iam.Identity) error {
+		for _, arn := range policyARNs {
+			if err := tx.Attach(i, arn); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// detachAll detaches policies from the user or group h, in one change.
+func (c *call) detachAll(h holder, policyARNs []string) error {
+	return c.iam.Directory().Change(c.ctx, h.kind, h.name, func(_ *iam.Tx, i *iam.Identity) error {
+		i.Attached = slices.DeleteFunc(i.Attached, func(arn string) bool { return slices.Contains(policyARNs, arn) })
+		return nil
+	})
 }
 
 // hiddenPolicies returns the ARNs of the built-in policies with these names that are attached to h, but can no longer

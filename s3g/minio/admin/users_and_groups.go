@@ -109,28 +109,38 @@ func setStatus(kind iam.Kind, parameter string) func(c *call) (task, error) {
 				c.needs[i].alias = "admin:EnableGroup"
 			}
 		}
-		return func() (any, error) {
-			err := c.iam.Directory().Change(c.ctx, kind, name, func(_ *iam.Tx, i *iam.Identity) error {
-				i.Disabled = to == api.Disabled
-				return nil
-			})
-			if kind != iam.User {
-				return nil, err
-			}
-			// The name may also be that of a person who signs in through an identity provider.
-			switch {
-			case iam.HasCode(err, "NoSuchEntity") && c.iam.IsRoot(name): // root's name never means a person
-				err = c.state.NoSuchUser(name)
-			case iam.HasCode(err, "NoSuchEntity"):
-				err = c.iam.Directory().SetPersonDisabled(c.ctx, name, to == api.Disabled)
-			case err == nil && to == api.Disabled:
-				// The administrator may have meant a person with the same name, and must learn if that person can still
-				// sign in.
-				err = c.iam.Directory().CheckNamesakes(name)
-			}
-			return nil, err
-		}, nil
+		disabled := to == api.Disabled
+		if kind == iam.User {
+			return func() (any, error) { return nil, c.setUserOrPersonDisabled(name, disabled) }, nil
+		}
+		return func() (any, error) { return nil, c.setDisabled(kind, name, disabled) }, nil
 	}
+}
+
+// setDisabled disables or enables a user or a group.
+func (c *call) setDisabled(kind iam.Kind, name string, disabled bool) error {
+	return c.iam.Directory().Change(c.ctx, kind, name, func(_ *iam.Tx, i *iam.Identity) error {
+		i.Disabled = disabled
+		return nil
+	})
+}
+
+// setUserOrPersonDisabled disables or enables the user with this name. If there is no such user, the name may be that
+// of a person who signs in through an identity provider.
+func (c *call) setUserOrPersonDisabled(name string, disabled bool) error {
+	err := c.setDisabled(iam.User, name, disabled)
+	noSuchUser := iam.HasCode(err, "NoSuchEntity")
+	switch {
+	case noSuchUser && c.iam.IsRoot(name): // root's name never means a person
+		return c.state.NoSuchUser(name)
+	case noSuchUser:
+		return c.iam.Directory().SetPersonDisabled(c.ctx, name, disabled)
+	case err == nil && disabled:
+		// The administrator may have meant a person with the same name, and must learn if that person can still sign
+		// in.
+		return c.iam.Directory().CheckNamesakes(name)
+	}
+	return err
 }
 
 // user is a user in responses.
@@ -167,8 +177,7 @@ func listUsers(c *call) (any, error) {
 	return all, err
 }
 
-// updateGroup adds users to a group, which it creates if necessary, or removes them. Without users
-// it removes the group.
+// updateGroup returns the task that adds users to a group, or removes them. A removal without users deletes the group.
 func updateGroup(c *call) (task, error) {
 	var in struct {
 		Group    string
@@ -184,47 +193,69 @@ func updateGroup(c *call) (task, error) {
 	switch {
 	case !in.IsRemove:
 		c.needs = []need{{action: "iam:CreateGroup"}, {action: "iam:AddUserToGroup"}}
+		return func() (any, error) { return nil, c.addToGroup(in.Group, in.Members) }, nil
 	case len(in.Members) > 0:
 		c.needs = []need{{action: "iam:RemoveUserFromGroup"}}
-	default:
-		c.needs = []need{{action: "iam:DeleteGroup"}}
-		// Deleting a group also detaches its policies.
-		c.needGroupSwitch(in.Group, detaching)
+		return func() (any, error) { return nil, c.removeFromGroup(in.Group, in.Members) }, nil
 	}
-	return func() (any, error) {
-		dir := c.iam.Directory()
-		if in.IsRemove && len(in.Members) == 0 {
-			return nil, dir.DeleteGroup(c.ctx, in.Group)
+	c.needs = []need{{action: "iam:DeleteGroup"}}
+	// Deleting a group also detaches its policies.
+	c.needGroupSwitch(in.Group, detaching)
+	return func() (any, error) { return nil, c.iam.Directory().DeleteGroup(c.ctx, in.Group) }, nil
+}
+
+// addToGroup adds users to a group, and creates the group if it is missing.
+func (c *call) addToGroup(group string, users []string) error {
+	if err := c.checkUsersExist(users); err != nil {
+		return err
+	}
+	if c.state.Identity(iam.Group, group) == nil {
+		if err := c.iam.Directory().CreateGroup(c.ctx, group); err != nil {
+			return err
 		}
-		if in.IsRemove && c.state.Identity(iam.Group, in.Group) == nil {
-			return nil, errNoGroup
+	}
+	return c.changeEachUser(users, func(u *iam.Identity) {
+		others := slices.DeleteFunc(u.Groups, func(g string) bool { return g == group }) // u may be in it already
+		u.Groups = append(others, group)
+	})
+}
+
+// removeFromGroup removes users from a group.
+func (c *call) removeFromGroup(group string, users []string) error {
+	if c.state.Identity(iam.Group, group) == nil {
+		return errNoGroup
+	}
+	if err := c.checkUsersExist(users); err != nil {
+		return err
+	}
+	return c.changeEachUser(users, func(u *iam.Identity) {
+		u.Groups = slices.DeleteFunc(u.Groups, func(g string) bool { return g == group })
+	})
+}
+
+// checkUsersExist looks up all users before a group is changed, so that a wrong name changes nothing.
+func (c *call) checkUsersExist(users []string) error {
+	for _, name := range users {
+		if _, err := c.iam.Directory().Find(c.ctx, c.state, iam.User, name); err != nil {
+			c.Form.Del("GroupName") // so that minioError reports a missing user, not a missing group
+			return err
 		}
-		// All users are looked up first, so that a wrong name changes nothing.
-		for _, name := range in.Members {
-			if _, err := dir.Find(c.ctx, c.state, iam.User, name); err != nil {
-				c.Form.Del("GroupName") // so that minioError reports a missing user, not a missing group
-				return nil, err
-			}
+	}
+	return nil
+}
+
+// changeEachUser changes and stores one user after the other. It stops at the first error.
+func (c *call) changeEachUser(users []string, change func(*iam.Identity)) error {
+	for _, name := range users {
+		err := c.iam.Directory().Change(c.ctx, iam.User, name, func(_ *iam.Tx, u *iam.Identity) error {
+			change(u)
+			return nil
+		})
+		if err != nil {
+			return err
 		}
-		if c.state.Identity(iam.Group, in.Group) == nil {
-			if err := dir.CreateGroup(c.ctx, in.Group); err != nil {
-				return nil, err
-			}
-		}
-		for _, name := range in.Members {
-			err := dir.Change(c.ctx, iam.User, name, func(_ *iam.Tx, u *iam.Identity) error {
-				u.Groups = slices.DeleteFunc(u.Groups, func(g string) bool { return g == in.Group })
-				if !in.IsRemove {
-					u.Groups = append(u.Groups, in.Group)
-				}
-				return nil
-			})
-			if err != nil {
-				return nil, err
-			}
-		}
-		return nil, nil
-	}, nil
+	}
+	return nil
 }
 
 var errNoGroup = &s3err.Error{Code: "XMinioAdminNoSuchGroup", Message: "The specified group does not exist.",
