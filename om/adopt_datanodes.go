@@ -57,7 +57,7 @@ func (s *Server) adoptDatanodes(ctx context.Context, t *leaderState, op *ompb.Ad
 			return nil, ozerr.New(ozerr.InvalidRequest, "no datanode reports to %s: start the datanodes, and check "+
 				"the network. To serve without any, as in a test of a backup, add --without-datanodes", s.cfg.ID)
 		}
-		s.released.Store(true) // lets this om serve without datanodes
+		s.servesWithoutDatanodes.Store(true)
 		return &ompb.Response{Result: &ompb.Response_Adoption{Adoption: &ompb.Adoption{}}}, nil
 	}
 	result := s.inviteAndWait(ctx, t, candidates)
@@ -74,19 +74,19 @@ func (s *Server) inviteAndWait(ctx context.Context, t *leaderState, candidates [
 	waiting, cancel := context.WithTimeout(ctx, adoptionLimit)
 	defer cancel()
 	for _, hb := range candidates {
-		for !t.follows(hb.Node.Id) {
+		for !t.isFollowedBy(hb.Node.Id) {
 			if !ticks.Sleep(waiting, 50*time.Millisecond) {
 				break
 			}
 		}
-		if t.follows(hb.Node.Id) {
+		if t.isFollowedBy(hb.Node.Id) {
 			result.Adopted = append(result.Adopted, describeNode(hb.Node))
 		} else {
 			result.Failed = append(result.Failed, describeNode(hb.Node))
 		}
 	}
 	for _, n := range t.nodes.All() {
-		if n.Node.Id != ompb.BackupNode && !t.follows(n.Node.Id) {
+		if n.Node.Id != ompb.BackupNode && !t.isFollowedBy(n.Node.Id) {
 			result.Absent = append(result.Absent, describeNode(n.Node))
 		}
 	}

@@ -43,12 +43,12 @@ type backupNode struct {
 
 	inquiry *ompb.OriginalInquiry // the last one
 
-	counted time.Time
-	reports []*dnpb.ContainerReport
+	counted      time.Time
+	onlyInBackup []*dnpb.ContainerReport
 
-	retried time.Time // when all missing blocks were last looked for
-	pause   time.Duration
-	sought  repair.Sought // since then
+	retried    time.Time // when all missing blocks were last looked for
+	retryDelay time.Duration
+	sought     repair.Sought // since then
 }
 
 // answerBackupState answers GetBackupState.
@@ -89,13 +89,13 @@ func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetB
 	if req.WantSecretKey {
 		out.SecretKey = s.secret
 	}
-	// b.reports lists the containers that are only in the backup. The list is renewed every few seconds.
+	// The list b.onlyInBackup is renewed every few seconds.
 	recount := out.Restoring && time.Since(b.counted) > backupReports
 	err := s.node.View(func(tx *table.Txn) error {
 		out.PurgedNs = table.Backup.Get(tx, nil).GetPurgedNs()
 		out.Restore = table.Restore.Get(tx, nil)
 		if recount {
-			b.reports = containersInBackup(tx)
+			b.onlyInBackup = containersInBackup(tx)
 			b.counted = time.Now()
 		}
 		return tx.Err()
@@ -103,7 +103,7 @@ func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetB
 	if err != nil {
 		return out, err
 	}
-	if out.Restoring && len(b.reports) == 0 { // every container has been copied to the disks
+	if out.Restoring && len(b.onlyInBackup) == 0 { // every container has been copied to the disks
 		if err := s.endRestore(ctx, t); err != nil {
 			return nil, err
 		}
@@ -140,7 +140,7 @@ func (s *Server) continueRestore(ctx context.Context, t *leaderState, req *ompb.
 	if time.Since(b.heard) > backupSilence {
 		out.Trouble = cmp.Or(b.trouble, noGateway)
 	}
-	for _, r := range b.reports { // the containers that are only in the backup
+	for _, r := range b.onlyInBackup {
 		out.BytesLeft += r.UsedBytes
 	}
 	return err
@@ -200,13 +200,13 @@ func (t *leaderState) describeMissing(out *ompb.BackupState, address string) err
 func (t *leaderState) retryBackup(address string) error {
 	b := &t.backup
 	if time.Since(b.heard) > backupSilence {
-		b.pause = 0
+		b.retryDelay = 0
 	}
 	b.heard = time.Now()
-	if time.Since(b.retried) >= b.pause {
+	if time.Since(b.retried) >= b.retryDelay {
 		b.retried = time.Now()
-		b.pause = min(2*b.pause+15*time.Second, time.Hour) // 15 s, 45 s, 105 s and so on
-		b.sought = repair.Sought{}                         // so that all missing blocks count as new
+		b.retryDelay = min(2*b.retryDelay+15*time.Second, time.Hour) // 15 s, 45 s, 105 s and so on
+		b.sought = repair.Sought{}                                   // so that all missing blocks count as new
 	}
 	backup := &commonpb.Node{Id: ompb.BackupNode, Host: ompb.BackupNode, Address: address}
 	return t.repair.FetchMissing(backup, &b.sought)
@@ -228,8 +228,8 @@ func containersInBackup(tx *table.Txn) (reports []*dnpb.ContainerReport) {
 func (s *Server) backupHeartbeat(ctx context.Context, t *leaderState) error {
 	hb := &dnpb.Heartbeat{
 		Node:      &commonpb.Node{Id: ompb.BackupNode, Host: ompb.BackupNode, Address: t.backup.address},
-		ClusterId: t.identity.Cluster, Recovery: t.identity.Recovery, FullReport: true, Containers: t.backup.reports,
-		ReportedTerm: t.term,
+		ClusterId: t.identity.Cluster, Recovery: t.identity.Recovery, FullReport: true,
+		Containers: t.backup.onlyInBackup, ReportedTerm: t.term,
 	}
 	for _, o := range t.orders.Pending(ompb.BackupNode, time.Now(), 1000) {
 		if o.GetDeleteBlocks() != nil {

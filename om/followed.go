@@ -58,10 +58,9 @@ func (s *Server) checkFollowed() error {
 	if why := s.superseded.Load(); why != nil {
 		return *why
 	}
-	// released means that an operator wants this om to serve without datanodes.
-	f := following{om: s.cfg.ID, isFollowed: s.followed.Load() || s.released.Load()}
+	f := following{om: s.cfg.ID, isFollowed: s.followed.Load() || s.servesWithoutDatanodes.Load()}
 	// This is the fast path of every request: no datanode with other metadata has reported, so nothing else matters.
-	if f.isFollowed && !s.foreign.some.Load() {
+	if f.isFollowed && !s.foreign.isNotEmpty.Load() {
 		return nil
 	}
 	others := s.foreign.ofCluster(s.node.Identity().Cluster)

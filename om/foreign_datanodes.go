@@ -15,10 +15,10 @@ import (
 // foreignNodes are the datanodes that send heartbeats to this om but follow other metadata: that of another cluster, or
 // of another recovery of this one. The methods take no lock while there are none.
 type foreignNodes struct {
-	mu      sync.Mutex
-	last    map[string]foreignNode // by id
-	invited []*dnpb.Heartbeat      // of the datanodes that an operator is adopting now
-	some    atomic.Bool            // last is not empty
+	mu         sync.Mutex
+	byID       map[string]foreignNode
+	invited    []*dnpb.Heartbeat // of the datanodes that an operator is adopting now
+	isNotEmpty atomic.Bool       // byID has entries
 }
 
 type foreignNode struct {
@@ -39,26 +39,26 @@ func identityOf(hb *dnpb.Heartbeat) raftnode.Identity {
 func (f *foreignNodes) add(hb *dnpb.Heartbeat) (isNew, invited bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	_, known := f.last[hb.Node.Id]
-	if !known && len(f.last) >= maxForeign {
+	_, known := f.byID[hb.Node.Id]
+	if !known && len(f.byID) >= maxForeign {
 		return false, false
 	}
-	if f.last == nil {
-		f.last = map[string]foreignNode{}
+	if f.byID == nil {
+		f.byID = map[string]foreignNode{}
 	}
 	kept := &dnpb.Heartbeat{Node: hb.Node, ClusterId: hb.ClusterId, Recovery: hb.Recovery, LedNs: hb.LedNs,
 		Backup: hb.Backup}
-	f.last[hb.Node.Id] = foreignNode{Heartbeat: kept, at: time.Now()}
-	f.some.Store(true)
+	f.byID[hb.Node.Id] = foreignNode{Heartbeat: kept, at: time.Now()}
+	f.isNotEmpty.Store(true)
 	return !known, slices.ContainsFunc(f.invited, func(i *dnpb.Heartbeat) bool { return i.Node.Id == hb.Node.Id })
 }
 
 // remove forgets a datanode that follows this om now.
 func (f *foreignNodes) remove(id string) {
-	if f.some.Load() {
+	if f.isNotEmpty.Load() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		delete(f.last, id)
+		delete(f.byID, id)
 	}
 }
 
@@ -71,14 +71,14 @@ func (f *foreignNodes) invite(nodes []*dnpb.Heartbeat) {
 
 // list returns the datanodes that have reported recently, sorted by host.
 func (f *foreignNodes) list() []foreignNode {
-	if !f.some.Load() {
+	if !f.isNotEmpty.Load() {
 		return nil
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	maps.DeleteFunc(f.last, func(_ string, n foreignNode) bool { return time.Since(n.at) > foreignAge })
-	f.some.Store(len(f.last) > 0)
-	return slices.SortedFunc(maps.Values(f.last), func(a, b foreignNode) int {
+	maps.DeleteFunc(f.byID, func(_ string, n foreignNode) bool { return time.Since(n.at) > foreignAge })
+	f.isNotEmpty.Store(len(f.byID) > 0)
+	return slices.SortedFunc(maps.Values(f.byID), func(a, b foreignNode) int {
 		return cmp.Or(cmp.Compare(a.Node.Host, b.Node.Host), cmp.Compare(a.Node.Id, b.Node.Id))
 	})
 }
@@ -113,7 +113,7 @@ func (s *Server) answerForeign(hb *dnpb.Heartbeat, own raftnode.Identity) (*dnpb
 	}
 	if sameCluster {
 		// An operator may have allowed this om to serve without datanodes. That ends, because there are some after all.
-		s.released.Store(false)
+		s.servesWithoutDatanodes.Store(false)
 	}
 	isNew, invited := s.foreign.add(hb)
 	isExpected := sameCluster && s.cfg.AdoptAutomatically

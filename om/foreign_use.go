@@ -40,9 +40,9 @@ func (s *Server) watchForeignUse() {
 	}
 }
 
-// withoutForeignUse returns the nodes as they would be if other programs had not taken space lately. foreign is the
-// part of their disks that other programs would have even then, between 0 and 1. Each call also records the state of
-// the disks, from which later calls see what was taken.
+// withoutForeignUse tells apart the recent and the lasting use of the disks by other programs. The recent use is added
+// to the free space of the returned nodes. foreign is the lasting use, as a part of the capacity between 0 and 1.
+// Each call also records the state of the disks, for later calls to compare with.
 func (s *Server) withoutForeignUse(nodes []fleet.Status) (_ []fleet.Status, foreign float64) {
 	all := s.view.Nodes()
 	nodes = slices.Clone(nodes)

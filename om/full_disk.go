@@ -45,9 +45,9 @@ type space struct {
 	handed         time.Time // when leadership was last transferred because the disk was full
 }
 
-// look records the size and the free space of the disk. It reports whether the disk is low on space, and whether
+// recordSpace records the size and the free space of the disk. It reports whether the disk is low on space, and whether
 // this has changed. Once low, the disk stays low until the free space clearly exceeds the reserve.
-func (d *space) look(capacity, free uint64) (changed, low bool) {
+func (d *space) recordSpace(capacity, free uint64) (changed, low bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.capacity = capacity
@@ -81,8 +81,8 @@ func (d *space) allows(work diskspace.Work) bool {
 	return d.free >= d.levels().KeptFrom(work)
 }
 
-// handOver reports whether to transfer leadership now. If so, it records the time.
-func (d *space) handOver(now time.Time) bool {
+// claimHandOverAttempt reports whether to transfer leadership now. If so, it records the time.
+func (d *space) claimHandOverAttempt(now time.Time) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	triedRecently := !d.handed.IsZero() && now.Sub(d.handed) < handOverPause
@@ -177,7 +177,7 @@ func (s *Server) measureSpace() {
 		s.log.Warn().Err(err).Msg("space of the metadata disk")
 		return
 	}
-	changed, low := s.space.look(capacity, free)
+	changed, low := s.space.recordSpace(capacity, free)
 	switch {
 	case changed && low:
 		s.log.Error().Uint64("free", free).Msg("the metadata disk is full: nothing new is taken until there is space")
@@ -209,8 +209,7 @@ func (s *Server) lookAtSpace() {
 		return canLead && hasSpace
 	})
 	s.space.noSuccessor.Store(successor < 0)
-	// handOver only limits how often the transfer is tried.
-	if successor < 0 || !s.space.handOver(time.Now()) {
+	if successor < 0 || !s.space.claimHandOverAttempt(time.Now()) {
 		return
 	}
 	if err := s.node.Transfer(ctx, oms[successor].ID); err != nil {

@@ -132,7 +132,7 @@ func TestReserveOfASmallDisk(t *testing.T) {
 		capacity, free uint64
 		low            bool
 	}{{1 << 30, 60 << 20, false}, {1 << 30, 50 << 20, true}, {100 << 30, 1<<30 - 1, true}, {100 << 30, 2 << 30, false}} {
-		if _, low := d.look(tc.capacity, tc.free); low != tc.low {
+		if _, low := d.recordSpace(tc.capacity, tc.free); low != tc.low {
 			t.Errorf("%d of %d free: low is %v", tc.free, tc.capacity, low)
 		}
 	}
@@ -174,7 +174,7 @@ func TestFullDiskMovesLeadership(t *testing.T) {
 			}
 			return answered && s != first
 		})
-		if first.space.handOver(time.Now()) {
+		if first.space.claimHandOverAttempt(time.Now()) {
 			t.Error("the full om would transfer leadership again at once, want a pause")
 		}
 	})

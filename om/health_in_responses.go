@@ -22,7 +22,7 @@ func (s *Server) addReported(tx *table.Txn, resp *ompb.Response) {
 		s.dropOldAddresses(r.ContainerBlocks.Nodes)
 	case *ompb.Response_Nodes:
 		for _, n := range r.Nodes.Nodes {
-			s.addNode(n)
+			s.addHeartbeatFacts(n)
 		}
 	case *ompb.Response_Containers:
 		s.addContainers(tx, r.Containers.Containers, false)
@@ -53,9 +53,9 @@ func (s *Server) addContainers(tx *table.Txn, list []*ompb.ContainerInfo, replic
 	}
 }
 
-// addNode adds to the row of a datanode what is known from its heartbeats. The leader also says whether the datanode
-// has been replaced.
-func (s *Server) addNode(n *ompb.NodeInfo) {
+// addHeartbeatFacts adds to the row of a datanode what is known from its heartbeats. The leader also says whether the
+// datanode has been replaced.
+func (s *Server) addHeartbeatFacts(n *ompb.NodeInfo) {
 	st := s.view.Status(n.GetNode().GetId())
 	n.Health = string(st.Health)
 	n.Capacity = st.Capacity

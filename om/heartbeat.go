@@ -115,7 +115,7 @@ func (s *Server) accept(hb *dnpb.Heartbeat) {
 	s.member.Heard(hb)
 }
 
-// compareLogs returns an error if a datanode has followed a leader with changes that this one lacks. That
+// compareLogs returns an error if a datanode has seen newer metadata than this leader has. That
 // happens without any command if machines are rolled back to older snapshots, or cloned.
 //
 // If the datanode is registered here, this om is outdated and exits. Any other datanode may come from a
@@ -127,22 +127,22 @@ func (s *Server) compareLogs(ctx context.Context, t *leaderState, hb *dnpb.Heart
 	// hb.Acknowledged is the highest log index that any leader has told the datanode.
 	stranger := !t.nodes.Has(hb.Node.Id) && !t.nodes.Empty()
 	switch {
-	case t.follows(hb.Node.Id): // compared earlier in this term
+	case t.isFollowedBy(hb.Node.Id): // compared earlier in this term
 	case stranger && hb.Acknowledged > s.node.Applied():
 		// With a lower index, the stranger may just have followed this om under another id.
 		s.foreign.add(hb)
 		return ozerr.New(ozerr.Unavailable, "this datanode has worked for a copy of this cluster, with newer "+
 			"metadata: correct the addresses of the metadata servers, or empty its directories to use it here")
-	case !stranger && hb.Acknowledged > t.began: // it knows of entries that this log lacked when the term began
+	case !stranger && hb.Acknowledged > t.startIndex: // it knows of entries that this log lacked when the term began
 		if err := s.node.ReadIndex(ctx); err != nil {
 			return err
 		}
 		if s.currentTerm() != t {
 			return ozerr.New(ozerr.NotLeader, "leadership changed")
 		}
-		return s.member.Outdated(hb, t.began)
+		return s.member.Outdated(hb, t.startIndex)
 	default:
-		t.met.Store(hb.Node.Id, nil) // from now on, t.follows is true
+		t.met.Store(hb.Node.Id, nil) // from now on, t.isFollowedBy is true
 	}
 	return nil
 }

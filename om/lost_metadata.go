@@ -26,7 +26,7 @@ func (s *Server) checkMetadata(req *ompb.Request) error {
 // checkReported returns an error until the first datanode has reported, however long that takes, because only datanodes
 // know whether the metadata is outdated. The code is NotLeader, after which clients retry any request.
 func (s *Server) checkReported() error {
-	expectsNoDatanode := s.released.Load() || s.cfg.DatanodeWait == 0
+	expectsNoDatanode := s.servesWithoutDatanodes.Load() || s.cfg.DatanodeWait == 0
 	if s.reported.Load() || expectsNoDatanode {
 		return nil
 	}
@@ -34,8 +34,9 @@ func (s *Server) checkReported() error {
 		"run: %s --without-datanodes", s.cfg.ID, ompb.AdoptCommand)
 }
 
-// checkAbandoned returns an error if the oms have probably lost their metadata and started anew: datanodes of
-// another cluster are reporting, while this cluster has either no datanodes, or fewer datanodes and no buckets.
+// checkAbandoned returns an error if the oms have probably lost their metadata and started anew. The sign is that
+// datanodes of another cluster report, while this cluster looks unused. It looks unused if it has no datanodes. It also
+// does if it has no buckets, and the other datanodes outnumber its own.
 func (s *Server) checkAbandoned() error {
 	// The foreign datanodes include those of this cluster that follow another recovery, which do not count here.
 	ofOtherClusters := len(s.foreign.list()) - len(s.foreign.ofCluster(s.node.Identity().Cluster))

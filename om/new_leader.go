@@ -30,10 +30,10 @@ import (
 // leaderState holds what a leader keeps in memory for one term. In each term, the leader builds it from
 // the tables, so it contains nothing from an earlier term.
 type leaderState struct {
-	term     uint64
-	identity raftnode.Identity
-	began    uint64   // index at which the log ended when the term began
-	met      sync.Map // ids of the datanodes that have sent a heartbeat in this term
+	term       uint64
+	identity   raftnode.Identity
+	startIndex uint64   // index at which the log ended when the term began
+	met        sync.Map // ids of the datanodes that have sent a heartbeat in this term
 
 	since     time.Time // when the term began
 	checks    check.Queue
@@ -58,8 +58,8 @@ type leaderState struct {
 	meter       status.Meter
 }
 
-// follows reports whether a datanode has accepted this leader.
-func (t *leaderState) follows(node string) bool {
+// isFollowedBy reports whether a datanode has accepted this leader.
+func (t *leaderState) isFollowedBy(node string) bool {
 	_, met := t.met.Load(node)
 	return met
 }
@@ -114,7 +114,7 @@ func (s *Server) newLeaderState(ctx context.Context) (*leaderState, error) {
 		s.member.Fail(err)
 		return nil, err
 	}
-	t := &leaderState{term: term, since: time.Now(), began: s.node.LastIndex(), jobs: s.newJobBoard()}
+	t := &leaderState{term: term, since: time.Now(), startIndex: s.node.LastIndex(), jobs: s.newJobBoard()}
 	if err := s.nameCluster(ctx); err != nil {
 		return nil, err
 	}

@@ -18,7 +18,7 @@ func (s *Server) pruneResults(ctx context.Context, node *raftnode.Node) (bool, e
 	if began.At.IsZero() {
 		return false, tasks.ErrNotYet
 	}
-	before := idleSince(began, s.member.Clocks.Now().Earliest, time.Since(began.At), s.cfg.ResultsKept).UnixNano()
+	before := idleCutoff(began, s.member.Clocks.Now().Earliest, time.Since(began.At), s.cfg.ResultsKept).UnixNano()
 	some, err := raftnode.Read(node, func(tx *table.Txn) bool { return state.HasResultsBefore(tx, before) })
 	if some && err == nil {
 		_, err = node.Change(ctx, ompb.New(&ompb.PruneResults{BeforeNs: before}))
@@ -26,9 +26,9 @@ func (s *Server) pruneResults(ctx context.Context, node *raftnode.Node) (bool, e
 	return some, err
 }
 
-// idleSince returns the limit for pruneResults: a client whose last request has an earlier time stamp has been idle for
-// longer than kept. now is the time of this leader's clock, and elapsed is the true time since its term began.
-func idleSince(began raftnode.TermStart, now time.Time, elapsed, kept time.Duration) time.Time {
+// idleCutoff returns the limit for pruneResults: a client whose last request has an earlier time stamp has been idle
+// for longer than kept. now is the time of this leader's clock, and elapsed is the true time since its term began.
+func idleCutoff(began raftnode.TermStart, now time.Time, elapsed, kept time.Duration) time.Time {
 	// The responses for retries must not be lost because this clock is a day ahead. So now is capped at a reference
 	// time plus elapsed. At first, the reference is the last time stamp of earlier leaders.
 	reference := began.Stamped

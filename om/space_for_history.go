@@ -53,8 +53,8 @@ func (s *Server) freeSpace() (r history.Space) {
 	return r
 }
 
-// expectedSpace returns the bytes that a writer on full disks may be about to get. arrival is the raft index at which
-// the writer began to wait. With 0, only what has been freed counts.
+// expectedSpace returns how many bytes may become free soon. That tells a writer on full disks whether to wait.
+// arrival is the raft index at which the writer began to wait. If arrival is 0, only blocks that are freed count.
 func (s *Server) expectedSpace(t *leaderState, arrival uint64) uint64 {
 	if t.lastCheck.Load().GetDeletionsStopped() {
 		return 0

@@ -44,40 +44,40 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 		return nil, err
 	}
 	f := &status.Facts{
-		Now:          time.Now(),
-		OutOf:        map[string]bool{},
-		Leaving:      map[string]bool{},
-		Left:         map[string]bool{},
-		Silent:       answered.silent,
-		Refusal:      t.blocks.CheckUploads(answered.silentServers()),
-		Offsets:      map[string]time.Duration{},
-		Replicas:     s.view.Copies(s.cfg.Blocks.Replication),
-		Least:        s.leastReplicas(),
-		MinFree:      s.cfg.Blocks.MinFree,
-		Usable:       s.usableSpace(t, nil),
-		Containers:   report.ByHealth,
-		Safety:       mayFail,
-		Judged:       report.LeaderReady,
-		Encoding:     report.Encoding,
-		Clock:        s.member.Clocks.Trouble(),
-		Unconfirmed:  s.member.Clocks.Status().Late(),
-		OpenTo:       s.openTo(),
-		Unpatched:    !table.Patched(),
-		Gateways:     t.gateways.Heard(),
-		Growth:       s.growth.Rate(),
-		Reported:     s.reports.Current(time.Now()),
-		Jobs:         s.jobStatus(),
-		UntilRebuild: t.repair.UntilRebuild(answered.silent),
-		UndoShortage: s.history.Shortage(),
-		UndoHeld:     s.history.Held(),
-		SpaceTaken:   s.freeSpace().WaitsForOthers(),
-		MassChanges:  s.history.MassChanges(),
-		Freeing:      t.blocks.IsFreeing(s.expectedSpace(t, 0)),
-		Balancing:    report.GetBalancer().GetRunning(),
-		LateTasks:    s.tasks.Late(),
-		OfCompose:    s.cfg.ScaledService,
-		OfMachines:   s.cfg.Blocks.AcrossMachines,
-		DisksNamed:   s.cfg.Raft.Journal != nil,
+		Now:            time.Now(),
+		OutOfService:   map[string]bool{},
+		Leaving:        map[string]bool{},
+		Left:           map[string]bool{},
+		Silent:         answered.silent,
+		Refusal:        t.blocks.CheckUploads(answered.silentServers()),
+		Offsets:        map[string]time.Duration{},
+		Replicas:       s.view.Copies(s.cfg.Blocks.Replication),
+		Least:          s.leastReplicas(),
+		MinFree:        s.cfg.Blocks.MinFree,
+		Usable:         s.usableSpace(t, nil),
+		Containers:     report.ByHealth,
+		Safety:         mayFail,
+		EnoughReported: report.LeaderReady,
+		Encoding:       report.Encoding,
+		Clock:          s.member.Clocks.Trouble(),
+		Unconfirmed:    s.member.Clocks.Status().Late(),
+		OpenTo:         s.openTo(),
+		Unpatched:      !table.Patched(),
+		Gateways:       t.gateways.Heard(),
+		Growth:         s.growth.Rate(),
+		Reported:       s.reports.Current(time.Now()),
+		Jobs:           s.jobStatus(),
+		UntilRebuild:   t.repair.UntilRebuild(answered.silent),
+		UndoShortage:   s.history.Shortage(),
+		UndoHeld:       s.history.Held(),
+		SpaceTaken:     s.freeSpace().WaitsForOthers(),
+		MassChanges:    s.history.MassChanges(),
+		Freeing:        t.blocks.IsFreeing(s.expectedSpace(t, 0)),
+		Balancing:      report.GetBalancer().GetRunning(),
+		LateTasks:      s.tasks.Late(),
+		OfCompose:      s.cfg.ScaledService,
+		OfMachines:     s.cfg.Blocks.AcrossMachines,
+		DisksNamed:     s.cfg.Raft.Journal != nil,
 	}
 	f.Backlogs = t.repair.Backlogs(f.UntilRebuild)
 	_, _, f.OMFull = s.space.figures()
@@ -184,7 +184,7 @@ func (s *Server) describeStore(tx *table.Txn, f *status.Facts) {
 			st.Node = n.Node
 		}
 		f.Datanodes = append(f.Datanodes, st)
-		f.OutOf[id] = n.State() != ompb.InService
+		f.OutOfService[id] = n.State() != ompb.InService
 		f.Leaving[id] = n.State() == ompb.Decommissioning || n.State() == ompb.Decommissioned
 		f.Left[id] = n.State() == ompb.Decommissioned
 		f.Offsets[id] = s.member.DatanodeOffset(id)

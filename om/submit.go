@@ -158,13 +158,13 @@ func (s *Server) answerClient(ctx context.Context, req *ompb.Request) (*ompb.Res
 		s.clientRequests.Add(1)
 		return s.write(ctx, req)
 	case ompb.Operation_LEADER:
-		return s.lead(ctx, req)
+		return s.answerAsLeader(ctx, req)
 	}
 	return nil, ozerr.New(ozerr.NotSupported, "not an operation of this metadata server")
 }
 
-// lead answers a request from the leader's memory.
-func (s *Server) lead(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
+// answerAsLeader answers a request from the leader's memory.
+func (s *Server) answerAsLeader(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	if err := s.checkSpace(req); err != nil {
 		return nil, err
 	}

@@ -96,7 +96,7 @@ func (s *Server) page(ctx context.Context) (*page, error) {
 	err := s.node.View(func(tx *table.Txn) error {
 		p.ClusterID = state.ClusterID(tx)
 		for _, n := range table.Nodes.Scan(tx, nil, nil) {
-			s.addNode(n)
+			s.addHeartbeatFacts(n)
 			p.add(n)
 		}
 		for _, c := range table.Containers.Scan(tx, nil, nil) {

@@ -48,7 +48,7 @@ type episode struct {
 // logged, so that the caller looks again soon. safety says which losses the store survives now.
 func (s *story) tell(now time.Time, present []*ompb.Problem, safety string) (hasUnlogged bool) {
 	for _, p := range present {
-		e := s.episodeOf(p, now) // e.told is the problem as it was last logged, and nil before its first line
+		e := s.notePresent(p, now) // e.told is the problem as it was last logged, and nil before its first line
 		switch {
 		case e.told == nil && now.Sub(e.began) < beginsAfter:
 			hasUnlogged = true
@@ -83,8 +83,9 @@ func (s *story) tell(now time.Time, present []*ompb.Problem, safety string) (has
 	return hasUnlogged
 }
 
-// episodeOf records that a problem is present.
-func (s *story) episodeOf(p *ompb.Problem, now time.Time) *episode {
+// notePresent records that a problem is present, and returns its episode. An episode lasts from the beginning of a
+// problem to its end, across short absences.
+func (s *story) notePresent(p *ompb.Problem, now time.Time) *episode {
 	i := slices.IndexFunc(s.episodes, func(e *episode) bool { return e.latest.Kind == p.Kind })
 	if i < 0 {
 		i = len(s.episodes)

@@ -51,9 +51,9 @@ func (a *allocator) explainOneMachine(r allocRequest) error {
 	return ozerr.New(ozerr.Unavailable, "a block must be on two machines or more, and only one has working datanodes")
 }
 
-// concentration returns a function that reports whether a new container would survive the loss of more machines than
-// an open container. Such a container has to close, because only closed containers are moved.
-func (a *allocator) concentration() func(*ompb.ContainerInfo) bool {
+// concentrationTest returns a test of whether an open container is on too few machines. It is, if a new container
+// would survive the loss of more machines. It then has to close, because only closed containers are moved.
+func (a *allocator) concentrationTest() func(*ompb.ContainerInfo) bool {
 	candidates := a.view.Candidates(nil, a.cfg.MinFree)
 	// bestPossible and survives are numbers of machines that may be lost.
 	bestPossible := fleet.ReplicaTolerance(fleet.Domains(candidates)).Machines

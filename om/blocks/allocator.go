@@ -178,7 +178,7 @@ func (a *allocator) tryLease(ctx context.Context, r allocRequest) (_ *ompb.Block
 	if r.layout, err = a.layout(r); err != nil {
 		return nil, err
 	}
-	target := a.target(r) // before avoidSlow, because a request that excludes datanodes gets only one container
+	target := a.wantedOpenCount(r) // before avoidSlow: a request that excludes datanodes gets only one container
 	r = a.avoidSlow(r)
 	if r.layout.Shards() > 0 {
 		r.min = r.layout.Data + 1 // one shard more than a read needs, so that an acknowledged block survives a loss
@@ -211,10 +211,10 @@ func (a *allocator) tryLease(ctx context.Context, r allocRequest) (_ *ompb.Block
 	return out, nil
 }
 
-// target returns how many containers should be open for a request: so many that each disk has about one replica or
-// shard of them. Writers that share a container share its fdatasync, and on one disk that gains more than several open
-// containers would.
-func (a *allocator) target(r allocRequest) int {
+// wantedOpenCount returns how many containers should be open for a request: so many that each disk has about one
+// replica or shard of them. Writers that share a container share its fdatasync, and on one disk that gains more than
+// several open containers would.
+func (a *allocator) wantedOpenCount(r allocRequest) int {
 	if len(r.excludedNodes) > 0 || a.hasOpen(r.excludedContainers) {
 		return 1 // a client that retries after a failure needs only one
 	}
@@ -319,6 +319,7 @@ func (a *allocator) pickSafe(r allocRequest) ([]*commonpb.Node, error) {
 	return nodes, err
 }
 
+// create chooses datanodes for a new container, records it in the metadata, and adds it to the open ones.
 func (a *allocator) create(ctx context.Context, r allocRequest) error {
 	nodes, err := a.pickSafe(r)
 	if err != nil {

@@ -91,7 +91,7 @@ func (m *Manager) CloseContainer(ctx context.Context, id uint64) error {
 // CloseContainers closes containers that are full, old or short of replicas, and continues
 // with those that are closing.
 func (m *Manager) CloseContainers(ctx context.Context) error {
-	if err := m.closeAll(ctx, m.alloc.due(time.Now())); err != nil {
+	if err := m.closeAll(ctx, m.alloc.containersToClose(time.Now())); err != nil {
 		return err
 	}
 	return m.closer.step(ctx)
@@ -99,7 +99,7 @@ func (m *Manager) CloseContainers(ctx context.Context) error {
 
 // CloseLarger begins to close the open containers that contain data, and at least this many bytes or only one replica.
 func (m *Manager) CloseLarger(ctx context.Context, bytes uint64) error {
-	return m.closeAll(ctx, m.alloc.larger(bytes))
+	return m.closeAll(ctx, m.alloc.largeOrUnreplicated(bytes))
 }
 
 func (m *Manager) closeAll(ctx context.Context, ids []uint64) error {

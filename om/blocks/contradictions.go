@@ -23,8 +23,8 @@ type contradictions struct {
 	found map[blockID]*ompb.DeletedBlock
 }
 
-// keeps reports whether a block in the queue of deleted blocks is in use, and remembers such a block.
-func (c *contradictions) keeps(tx *table.Txn, row *ompb.DeletedBlock) bool {
+// noteIfInUse reports whether a block in the queue of deleted blocks is in use, and remembers such a block.
+func (c *contradictions) noteIfInUse(tx *table.Txn, row *ompb.DeletedBlock) bool {
 	u := state.UseOf(tx, row.Id)
 	if u.InUse() {
 		c.mu.Lock()

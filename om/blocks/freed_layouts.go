@@ -59,7 +59,8 @@ func (g *collector) forgetLayouts(ctx context.Context, now time.Time, view func(
 		if _, err := g.propose(ctx, ompb.New(&ompb.ForgetLayouts{Layouts: due})); err != nil {
 			return err
 		}
-		from = append(table.LayoutKey(due[len(due)-1]), 0) // the first possible row key after this batch
+		const lowestByte = 0 // appended to a row key, it gives the next possible key
+		from = append(table.LayoutKey(due[len(due)-1]), lowestByte)
 	}
 }
 

@@ -77,7 +77,7 @@ func newCollector(cfg *Config, v *fleet.View, nodes *fleet.Registry, o *fleet.Or
 // step removes the rows of blocks that are deleted everywhere, and orders further deletions. The caller must first read
 // the time now, and then confirm that this om still leads.
 func (g *collector) step(ctx context.Context, now time.Time, view func(func(*table.Txn) error) error) error {
-	if err := g.forget(ctx); err != nil {
+	if err := g.forgetConfirmed(ctx); err != nil {
 		return err
 	}
 	g.mu.Lock()
@@ -86,7 +86,7 @@ func (g *collector) step(ctx context.Context, now time.Time, view func(func(*tab
 	// A new leader does not know which blocks are being read, so it waits one grace period for the readers to tell it.
 	// While space is short (g.short), a shorter period applies.
 	isShortGraceOver := g.short && now.Sub(g.readers.since) >= ShortGrace
-	if !g.readers.known(now) && !isShortGraceOver {
+	if !g.readers.allHaveReported(now) && !isShortGraceOver {
 		return nil
 	}
 	if err := g.forgetLayouts(ctx, now, view); err != nil {
@@ -96,20 +96,20 @@ func (g *collector) step(ctx context.Context, now time.Time, view func(func(*tab
 	if g.behind { // deletions that may never be confirmed must not block all others
 		g.skipDeadNodes()
 		g.skipUnhealthyLogs()
-		return g.order(ctx)
+		return g.sendOrders(ctx)
 	}
 	err := view(func(tx *table.Txn) error {
 		pending := g.collect(tx, now, min(freeSlots, g.cfg.DeleteLimit))
 		// After a read error, a block in use could look unused, so nothing is deleted.
 		if tx.Err() == nil {
-			g.take(pending)
+			g.beginDeletions(pending)
 		}
 		return tx.Err()
 	})
 	if err != nil {
 		return err
 	}
-	return g.order(ctx)
+	return g.sendOrders(ctx)
 }
 
 // collect returns the freed blocks whose grace period is over, each with the nodes that must delete it. It continues in
@@ -121,7 +121,7 @@ func (g *collector) collect(tx *table.Txn, now time.Time, limit int) []*pendingD
 	inLayouts := g.readers.blocksOfFreedLayouts(tx) // the blocks of removed versions that are still being read
 	add := func(row *ompb.DeletedBlock) {
 		isBeingRead := inLayouts[idOf(row.Id)] || g.readers.has(row, now, g.lag)
-		if isBeingRead || g.contradictions.keeps(tx, row) {
+		if isBeingRead || g.contradictions.noteIfInUse(tx, row) {
 			g.kept = append(g.kept, row)
 			return
 		}
@@ -154,8 +154,7 @@ func (g *collector) collect(tx *table.Txn, now time.Time, limit int) []*pendingD
 		bytesPassed += row.Length
 		add(row)
 	}
-	// This gives no order. It only updates the figures of the space that is about to be free.
-	g.flow.order(table.PositionKey(g.index, g.ordinal), bytesPassed, out)
+	g.flow.noteCollected(table.PositionKey(g.index, g.ordinal), bytesPassed, out)
 	return out
 }
 
@@ -180,9 +179,9 @@ func (g *collector) expired(row *ompb.DeletedBlock, applied uint64, now time.Tim
 	return now.Sub(g.met.at) >= g.grace()
 }
 
-// take begins the deletion of freed blocks. Each block is queued for an order to every node that has to delete it
-// (block.waiting). A block without such a node counts as deleted at once.
-func (g *collector) take(pending []*pendingDelete) {
+// beginDeletions begins the deletion of freed blocks. Each block is queued for an order to every node that has to
+// delete it (block.waiting). A block without such a node counts as deleted at once.
+func (g *collector) beginDeletions(pending []*pendingDelete) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.backlog += len(pending)
@@ -216,7 +215,7 @@ func (g *collector) replicasChanged(container uint64, added, removed []string) {
 			}
 		}
 		for _, n := range removed {
-			g.deleted(block, n)
+			g.noteDeleted(block, n)
 		}
 	}
 }
@@ -242,8 +241,9 @@ func (g *collector) await(block *pendingDelete) {
 	g.waiting[id][block] = true
 }
 
-// deleted notes that the node no longer holds the block. The caller holds mu.
-func (g *collector) deleted(block *pendingDelete, node string) {
+// noteDeleted notes that a node no longer holds a block. After the last node, the deletion is confirmed, and the
+// block's row can go. The caller holds mu.
+func (g *collector) noteDeleted(block *pendingDelete, node string) {
 	if !block.waiting[node] {
 		return
 	}
@@ -280,16 +280,16 @@ func (g *collector) skipDeadNodes() {
 		for block := range pending {
 			for node := range block.waiting {
 				if dead[node] {
-					g.deleted(block, node) // as if the node had confirmed the deletion
+					g.noteDeleted(block, node) // as if the node had confirmed the deletion
 				}
 			}
 		}
 	}
 }
 
-// order turns the deletions that have not been ordered yet (g.unordered) into orders for their datanodes. After an
+// sendOrders turns the deletions that have not been ordered yet (g.unordered) into orders for their datanodes. After an
 // error, the rest stays in g.unordered for the next call.
-func (g *collector) order(ctx context.Context) error {
+func (g *collector) sendOrders(ctx context.Context) error {
 	for node := range g.unordered {
 		// An order fails as a whole, so blocks in unhealthy replicas get separate orders. The node's list is rearranged
 		// to match the loop below, so that each chunk that was sent can be cut off its front.
@@ -308,6 +308,7 @@ func (g *collector) order(ctx context.Context) error {
 	return nil
 }
 
+// orderNode gives a datanode one order to delete blocks. They count as deleted there once it has confirmed the order.
 func (g *collector) orderNode(ctx context.Context, node string, pending []*pendingDelete) error {
 	blocks := make([]*commonpb.BlockID, len(pending))
 	for i, block := range pending {
@@ -319,13 +320,13 @@ func (g *collector) orderNode(ctx context.Context, node string, pending []*pendi
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		for _, block := range pending {
-			g.deleted(block, node)
+			g.noteDeleted(block, node)
 		}
 	})
 }
 
-// forget removes the rows of blocks that are deleted everywhere.
-func (g *collector) forget(ctx context.Context) error {
+// forgetConfirmed removes the rows of blocks that are deleted everywhere.
+func (g *collector) forgetConfirmed(ctx context.Context) error {
 	for {
 		g.mu.Lock()
 		n := min(len(g.confirmed), maxOrder)

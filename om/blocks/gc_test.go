@@ -138,10 +138,10 @@ func TestNewMembersDeleteWhatOldOnesHaveConfirmed(t *testing.T) {
 // A new leader deletes nothing before every reader had the time to contact it.
 func TestNewLeaderWaitsForReaders(t *testing.T) {
 	r := newReaders(time.Minute)
-	if r.known(r.since.Add(time.Minute - 1)) {
+	if r.allHaveReported(r.since.Add(time.Minute - 1)) {
 		t.Error("the leader does not wait for readers")
 	}
-	if !r.known(r.since.Add(time.Minute)) {
+	if !r.allHaveReported(r.since.Add(time.Minute)) {
 		t.Error("the leader waits too long")
 	}
 }

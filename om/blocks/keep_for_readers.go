@@ -51,9 +51,9 @@ func (r *readers) keep(blocks []*commonpb.BlockID, now time.Time) error {
 	return nil
 }
 
-// known reports whether all readers have had the time to contact this leader. It removes expired
+// allHaveReported reports whether all readers have had the time to contact this leader. It removes expired
 // entries.
-func (r *readers) known(now time.Time) bool {
+func (r *readers) allHaveReported(now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.until, func(_ blockID, until time.Time) bool { return until.Before(now) })

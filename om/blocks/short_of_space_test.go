@@ -55,7 +55,7 @@ func TestTinyDeletionsDoNotHideAFullStore(t *testing.T) {
 	for bytes, want := range map[uint64]bool{4000: false, 10 << 20: true} {
 		synctest.Test(t, func(t *testing.T) {
 			m := &Manager{cfg: DefaultConfig(), gc: &collector{}}
-			m.gc.flow.order(nil, 0, []*pendingDelete{{row: &ompb.DeletedBlock{Length: bytes}}})
+			m.gc.flow.noteCollected(nil, 0, []*pendingDelete{{row: &ompb.DeletedBlock{Length: bytes}}})
 			if got := m.IsFreeing(0); got != want {
 				t.Errorf("after a deletion of %d bytes: got %v, want %v", bytes, got, want)
 			}

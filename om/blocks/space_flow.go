@@ -54,10 +54,10 @@ func (f *flow) count(tx *table.Txn, limit int) {
 	}
 }
 
-// order moves bytes from the queue of freed blocks to the running deletions, after a step of the collector. The step
-// has read the queue up to the row key next. passed is the size of all blocks that it has read, and deleted lists those
-// that it is going to delete.
-func (f *flow) order(next []byte, passed uint64, deleted []*pendingDelete) {
+// noteCollected updates the estimate of the space that is about to be free, after a step of the collector. The step
+// has read the queue of freed blocks up to the row key next. Those blocks have passed bytes, which no longer count as
+// queued. deleted lists the blocks among them whose deletion begins now.
+func (f *flow) noteCollected(next []byte, passed uint64, deleted []*pendingDelete) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.queued -= min(f.queued, passed)

@@ -38,7 +38,7 @@ func TestFreedBlocksAreComingUntilTheyAreDeleted(t *testing.T) {
 func TestDeletionsOnASilentDatanodeStopCounting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var f flow
-		f.order(nil, 0, []*pendingDelete{{row: &ompb.DeletedBlock{Length: 10}}})
+		f.noteCollected(nil, 0, []*pendingDelete{{row: &ompb.DeletedBlock{Length: 10}}})
 		time.Sleep(time.Minute)
 		if _, unconfirmed := f.deletions(); unconfirmed != 0 {
 			t.Errorf("got %d bytes, want 0", unconfirmed)
@@ -60,7 +60,7 @@ func TestWrittenIsWhatTheDisksHaveTaken(t *testing.T) {
 		wantWritten("after an upload", 1000, 400, 100)
 
 		block := &pendingDelete{row: &ompb.DeletedBlock{Length: 50}}
-		m.gc.flow.order(nil, 0, []*pendingDelete{block})
+		m.gc.flow.noteCollected(nil, 0, []*pendingDelete{block})
 		wantWritten("while a block is being deleted", 1000, 400, 100)
 		m.gc.flow.confirm(block)
 		wantWritten("after an upload has taken its space", 1000, 400, 150)

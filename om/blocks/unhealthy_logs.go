@@ -52,7 +52,7 @@ func (g *collector) skipUnhealthyLogs() {
 			for block := range pending {
 				if block.waiting[node] {
 					skipped[node] = true
-					g.deleted(block, node) // as if the node had confirmed the deletion
+					g.noteDeleted(block, node) // as if the node had confirmed the deletion
 				}
 			}
 		}

@@ -9,11 +9,11 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// due returns the open containers that should close: those that are full, old or largely dead, those with
-// fewer replicas, less parity or fewer machines than is possible now, and those on a node that gets no new blocks.
-func (a *allocator) due(now time.Time) []uint64 {
+// containersToClose returns the open containers that should close. Some are used up: they are full, old or largely
+// dead. Others are less safe than a new container would be, or are on a node that gets no new blocks.
+func (a *allocator) containersToClose(now time.Time) []uint64 {
 	usableNodes := a.view.Usable(nil, a.cfg.MinFree)
-	isConcentrated := a.concentration()
+	isConcentrated := a.concentrationTest()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var out []uint64
@@ -45,9 +45,9 @@ func (a *allocator) due(now time.Time) []uint64 {
 	return out
 }
 
-// larger returns the open containers with at least this many bytes, and those with only one replica whatever their
-// size. Empty containers are left out.
-func (a *allocator) larger(bytes uint64) (ids []uint64) {
+// largeOrUnreplicated returns the open containers with at least this many bytes, and those with only one replica
+// whatever their size. Empty containers are left out.
+func (a *allocator) largeOrUnreplicated(bytes uint64) (ids []uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for id, c := range a.open {

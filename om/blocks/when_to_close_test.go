@@ -47,7 +47,7 @@ func TestContainersCloseByDiskSizeAndDeadBytes(t *testing.T) {
 			}}})
 		a, now := newAllocator(&cfg, view, nodes, nil, nil), time.Now()
 		a.add(&ompb.ContainerInfo{Id: 1, Replication: "ONE", Nodes: []string{"a"}, CreatedNs: now.UnixNano()}, nil)
-		if closes := len(a.due(now)) > 0; closes != c.closes {
+		if closes := len(a.containersToClose(now)) > 0; closes != c.closes {
 			t.Errorf("%s: closes is %v", name, closes)
 		}
 	}

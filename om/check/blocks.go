@@ -161,10 +161,10 @@ func (p *pass) explainBlock(id blockID, accounts []*account) {
 	}
 	finding := p.add(ompb.Finding_ERROR, KindReferences, "%s", text)
 	for _, reference := range f.lostHolders {
-		p.name(finding, p.names.holder(p.rows, reference))
+		p.addObject(finding, p.names.holder(p.rows, reference))
 	}
 	for _, name := range f.names {
-		p.name(finding, name)
+		p.addObject(finding, name)
 	}
 	isUnambiguous := !disputed && len(f.lostHolders) == 0
 	if f.holders > 0 && isUnambiguous {

@@ -57,14 +57,14 @@ func (p *pass) loadBuckets() {
 	}
 }
 
-// use adds a version or an upload to the usage of its bucket.
-func (p *pass) use(id uint64, a amount, metadata uint64, name func() string) {
+// addUsage adds a version or an upload to the usage of its bucket.
+func (p *pass) addUsage(id uint64, a amount, metadata uint64, name func() string) {
 	if b := p.buckets[id]; b != nil && !b.deleted {
 		b.used = b.used.plus(a)
 		b.metadata += int64(metadata)
 		return
 	}
-	p.name(p.add(ompb.Finding_ERROR, KindMissingRow, "the bucket of an object does not exist"), name())
+	p.addObject(p.add(ompb.Finding_ERROR, KindMissingRow, "the bucket of an object does not exist"), name())
 }
 
 // metadataCounter names the second counter in a row of usageTable, as ompb.CounterMend does.
@@ -90,7 +90,7 @@ func (p *pass) bucket(row, value []byte) error {
 	volume := rowKey(volumeTable, []byte(b.Volume))
 	p.tally(volume, amount{objects: 1}) // counts the buckets of the volume
 	if p.rows.StoredRow(volume) == nil {
-		p.name(p.add(ompb.Finding_ERROR, KindMissingRow, "the volume of a bucket does not exist"), name())
+		p.addObject(p.add(ompb.Finding_ERROR, KindMissingRow, "the volume of a bucket does not exist"), name())
 	}
 	// If the bucket is a fork, the history of its source bucket must pin the log index at which it was forked. That is
 	// checked only if the history exists: a source without keys may be gone, with its history.
@@ -121,7 +121,7 @@ func (p *pass) history(row, value []byte) error {
 	if b := p.buckets[number(row)]; b != nil {
 		b.snapshots += h.Snapshots // each row of a snapshot subtracts one, so a right number ends at zero
 	} else {
-		p.name(p.add(ompb.Finding_ERROR, KindMissingRow, "the bucket of a history does not exist"), name)
+		p.addObject(p.add(ompb.Finding_ERROR, KindMissingRow, "the bucket of a history does not exist"), name)
 	}
 	for _, pin := range h.Pins {
 		if a := p.ledger.state(historyTable, key, numberBytes(pin), 1); a != nil {

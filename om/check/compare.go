@@ -75,7 +75,7 @@ func (d *data) compare(ctx context.Context, p *page) (*comparison, error) {
 	for _, m := range members {
 		c.unknown = append(c.unknown, len(m.stored)) // only the blocks that om does not list are left
 	}
-	return c, errors.Join(ctx.Err(), d.advance(0, 0)) // reports the progress that compareBlock has counted
+	return c, errors.Join(ctx.Err(), d.reportProgress(0, 0)) // reports the progress that compareBlock has counted
 }
 
 // compareBlock returns the flaws of a block that is in use.

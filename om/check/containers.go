@@ -27,10 +27,10 @@ type data struct {
 	options Options
 	report  *ompb.CheckReport
 
-	silent  map[string]error // the datanodes that have not answered, and are not asked again
-	done    float64          // in the units of weight
-	open    map[flaw]*tally  // of the present container
-	buffers [][]byte         // one for each datanode
+	silent       map[string]error // the datanodes that have not answered, and are not asked again
+	done         float64          // in the units of weight
+	openFindings map[flaw]*tally  // of the present container
+	buffers      [][]byte         // one for each datanode
 
 	completing bool // om was making the missing copies of the present container before the check asked for that
 }
@@ -118,7 +118,7 @@ func loadPage(rows Rows, id, after uint64) *page {
 
 // checkContainer compares a container with its datanodes, page by page. The last page ends at math.MaxUint64.
 func (d *data) checkContainer(ctx context.Context, id uint64) error {
-	d.open = map[flaw]*tally{} // the findings of this container, which closeFindings completes
+	d.openFindings = map[flaw]*tally{} // the findings of this container, which closeFindings completes
 	d.completing = false
 	// after is the local id up to which blocks have been compared. newest.local is the highest one in use.
 	for after := uint64(0); after <= d.newest.local && after < math.MaxUint64; {
@@ -153,7 +153,7 @@ func (d *data) checkContainer(ctx context.Context, id uint64) error {
 // noteCompleting asks whether om is making the missing copies of a container. After a finding, the answer might only be
 // the result of this check's own request.
 func (d *data) noteCompleting(id uint64) {
-	if d.completing || len(d.open) > 0 {
+	if d.completing || len(d.openFindings) > 0 {
 		return
 	}
 	d.completing = !d.wasDamaged(id) && d.store.IsCompleting(id)
@@ -166,8 +166,8 @@ func sameMembers(a, b *ompb.ContainerInfo) bool {
 	return slices.Equal(a.GetNodes(), b.GetNodes()) && proto.Equal(a.GetEncoding(), b.GetEncoding())
 }
 
-// advance reports the progress after some blocks or bytes.
-func (d *data) advance(blocks, bytes uint64) error {
+// reportProgress reports the progress after some blocks or bytes.
+func (d *data) reportProgress(blocks, bytes uint64) error {
 	// Progress is counted in blocks. Reading this many bytes takes about as long as the fixed work for one block.
 	const bytesPerBlock = 64 << 10
 	all := float64(d.blocks + 1) // never 0, because it is the divisor

@@ -33,11 +33,11 @@ func (m *metadata) checkEncryptionKeys(ctx context.Context, store Store) {
 		finding := m.add(ompb.Finding_WARNING, KindMissingKey, "%s", failure.Text())
 		for i, name := range m.keyUsers[failure.Key.WrappedBy()] {
 			// keyUsers has at most one name beyond namesPerKey, as a sign that more objects need the key. Once
-			// MoreObjects is set, m.name adds no further name.
+			// MoreObjects is set, addObject adds no further name.
 			if i == namesPerKey {
 				finding.MoreObjects = true
 			}
-			m.name(finding, name)
+			m.addObject(finding, name)
 		}
 	}
 }

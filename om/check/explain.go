@@ -20,19 +20,19 @@ func (p *pass) explain(accounts []*account) {
 		case a.expected > a.stated:
 			finding := p.add(ompb.Finding_ERROR, KindMissingRow, "%s is missing or wrong (row %q)",
 				purpose(a.table), a.subject)
-			p.name(finding, a.holder)
-			p.mendable[finding] = p.derive(a) // also adds the correction
+			p.addObject(finding, a.holder)
+			p.mendable[finding] = p.addCorrection(a)
 		case a.expected < a.stated && !isAlsoMissing:
 			finding := p.add(ompb.Finding_ERROR, KindStrayRow, "%s belongs to nothing (row %q)",
 				purpose(a.table), a.subject)
-			p.name(finding, a.holder)
+			p.addObject(finding, a.holder)
 		}
 	}
 }
 
-// derive adds a correction to p.mend if the missing row of an account can be computed from the row that expects it,
-// which is a.sources[0]. It reports whether it has added one.
-func (p *pass) derive(a *account) bool {
+// addCorrection adds a correction to p.mend if the missing row of an account can be computed from the row that expects
+// it, which is a.sources[0]. It reports whether it has added one.
+func (p *pass) addCorrection(a *account) bool {
 	switch a.table {
 	case markerTable, versionIDTable:
 		p.mend.Versions = append(p.mend.Versions, &ompb.VersionMend{Row: a.sources[0]})

@@ -73,8 +73,8 @@ func (f *findings) add(severity ompb.Finding_Severity, kind, format string, args
 	return finding
 }
 
-// name adds an affected object to a finding, and reports whether it was within the limit on names.
-func (f *findings) name(finding *ompb.Finding, object string) bool {
+// addObject adds an affected object to a finding, and reports whether it was within the limit on names.
+func (f *findings) addObject(finding *ompb.Finding, object string) bool {
 	if finding.MoreObjects || f.nameBytes[finding.Severity] > maxNameBytes {
 		finding.MoreObjects = true
 		return false

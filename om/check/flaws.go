@@ -68,15 +68,15 @@ func (d *data) note(container uint64, f flaw, blocks int) *ompb.Finding {
 		f.severity = ompb.Finding_NOTE
 		f.kind = KindRepairing
 	}
-	if d.open[f] == nil { // the first blocks with this flaw; later ones share their finding
-		d.open[f] = &tally{finding: d.add(f.severity, f.kind, "container %d: %s", container, f.text)}
+	if d.openFindings[f] == nil { // the first blocks with this flaw; later ones share their finding
+		d.openFindings[f] = &tally{finding: d.add(f.severity, f.kind, "container %d: %s", container, f.text)}
 		if f.needsWholeRepair() {
 			d.store.RepairContainer(container)
 		}
 		d.rememberIfDamaged(container, f)
 	}
-	d.open[f].blocks += blocks
-	return d.open[f].finding
+	d.openFindings[f].blocks += blocks
+	return d.openFindings[f].finding
 }
 
 // rememberIfDamaged lists a container for the next check to read again, if the flaw is damage. If the last check has
@@ -100,7 +100,7 @@ func (d *data) nameHolders(rows Rows, finding *ompb.Finding, id blockID) {
 	}
 	prefix := rowKey(referenceTable, id.bytes())
 	for key := range rows.StoredRows(prefix, prefix) {
-		if !d.name(finding, d.names.holder(rows, key[len(prefix):])) {
+		if !d.addObject(finding, d.names.holder(rows, key[len(prefix):])) {
 			return
 		}
 	}
@@ -108,7 +108,7 @@ func (d *data) nameHolders(rows Rows, finding *ompb.Finding, id blockID) {
 
 // closeFindings completes the findings of a container.
 func (d *data) closeFindings() {
-	for _, t := range d.open {
+	for _, t := range d.openFindings {
 		t.finding.Text += fmt.Sprintf(" (blocks: %d)", t.blocks)
 	}
 }

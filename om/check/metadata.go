@@ -194,5 +194,5 @@ func (p *pass) expectRow(key, value []byte, holder func() string, source []byte)
 
 // invalid reports a row that breaks a rule by itself.
 func (p *pass) invalid(holder, format string, args ...any) {
-	p.name(p.add(ompb.Finding_ERROR, KindInvalidRow, format, args...), holder)
+	p.addObject(p.add(ompb.Finding_ERROR, KindInvalidRow, format, args...), holder)
 }

@@ -76,7 +76,7 @@ func (d *data) readBlock(ctx context.Context, b block, e *commonpb.Encoding, mem
 		}
 		whole.add(offset)
 		// Progress counts the bytes of the block once: a chunk for each data shard, or one chunk for all replicas.
-		if err := d.advance(0, size*uint64(max(e.GetData(), 1))); err != nil {
+		if err := d.reportProgress(0, size*uint64(max(e.GetData(), 1))); err != nil {
 			return nil, 0, err
 		}
 	}
@@ -159,9 +159,9 @@ type stripes struct {
 	encoding *commonpb.Encoding // nil: there is nothing to check
 	pieces   []*reading
 
-	rest        uint64   // bytes of the block that are still to come
+	bytesLeft   uint64   // bytes of the block that are still to come
 	crcSoFar    uint32   // of the block
-	unit        uint32   // the checksum of the unfinished unit
+	unitCRC     uint32   // the checksum of the unfinished unit
 	trailer     []byte   // as it follows from the data
 	trailers    [][]byte // as the pieces have them
 	wrongParity map[int]bool
@@ -171,7 +171,7 @@ func newStripes(b block, e *commonpb.Encoding, pieces []*reading) *stripes {
 	if e == nil || len(pieces) != int(e.Data+e.Parity) {
 		return &stripes{}
 	}
-	return &stripes{block: b, encoding: e, pieces: pieces, rest: b.length, trailers: make([][]byte, len(pieces)),
+	return &stripes{block: b, encoding: e, pieces: pieces, bytesLeft: b.length, trailers: make([][]byte, len(pieces)),
 		wrongParity: map[int]bool{}}
 }
 
@@ -200,8 +200,8 @@ func (s *stripes) add(offset uint64) {
 		s.trailers[i] = append(s.trailers[i], r.chunk[size:]...)
 		cells[i] = r.chunk[:size]
 		if i < dataShards {
-			// s.rest is what remains of the block. Any bytes beyond that are the padding of the last stripe.
-			s.addData(cells[i][:min(size, s.rest)])
+			// Any bytes beyond the end of the block are the padding of the last stripe.
+			s.addData(cells[i][:min(size, s.bytesLeft)])
 		}
 	}
 	s.checkParity(cells, size)
@@ -235,15 +235,15 @@ func (s *stripes) checkParity(cells [][]byte, size uint64) {
 func (s *stripes) addData(p []byte) {
 	s.crcSoFar = updateCRC(s.crcSoFar, p)
 	for len(p) > 0 {
-		// s.rest bytes of the block are still to come, so s.length-s.rest is the offset of p in the block.
-		leftInUnit := unitSize - (s.length-s.rest)%unitSize
+		offsetInBlock := s.length - s.bytesLeft
+		leftInUnit := unitSize - offsetInBlock%unitSize
 		n := min(uint64(len(p)), leftInUnit)
-		s.unit = updateCRC(s.unit, p[:n]) // the checksum of the unfinished unit
-		s.rest -= n
+		s.unitCRC = updateCRC(s.unitCRC, p[:n]) // the checksum of the unfinished unit
+		s.bytesLeft -= n
 		p = p[n:]
-		if s.rest == 0 || n == leftInUnit {
-			s.trailer = binary.LittleEndian.AppendUint32(s.trailer, s.unit)
-			s.unit = 0
+		if s.bytesLeft == 0 || n == leftInUnit {
+			s.trailer = binary.LittleEndian.AppendUint32(s.trailer, s.unitCRC)
+			s.unitCRC = 0
 		}
 	}
 }

@@ -49,8 +49,8 @@ func Due(record *ompb.CheckRecord, born, now time.Time, interval time.Duration) 
 // Retry repeats a failed check early when its cause seems to have ended. If that check fails too, the store must be
 // unsettled once more before the next early one. The zero value is ready for use.
 type Retry struct {
-	tried  bool
-	result int64 // when the early check finished; 0: not known yet
+	hasRetried      bool
+	retryFinishedNs int64 // when the early check finished; 0: not known yet
 }
 
 // Due reports whether to repeat the last check now. settled reports whether all servers answer and no repair is left. A
@@ -61,11 +61,11 @@ func (r *Retry) Due(last *ompb.CheckReport, now time.Time, settled func() bool) 
 		*r = Retry{}
 		return false
 	}
-	// tried says that an early check was started, and result identifies its report by the time at which it finished.
-	if r.tried && r.result == 0 {
-		r.result = last.FinishedNs // the first report after an early check is that check's own
+	// The report of the early check is recognized by the time at which it finished.
+	if r.hasRetried && r.retryFinishedNs == 0 {
+		r.retryFinishedNs = last.FinishedNs // the first report after an early check is that check's own
 	}
-	if last.FinishedNs == r.result {
+	if last.FinishedNs == r.retryFinishedNs {
 		return false // the early check has failed too, and nothing has happened since
 	}
 	// The pause is a multiple of the check's duration, so that a long check does not run most of the time.
@@ -73,7 +73,7 @@ func (r *Retry) Due(last *ompb.CheckReport, now time.Time, settled func() bool) 
 	if now.Sub(time.Unix(0, last.FinishedNs)) < rest {
 		return false
 	}
-	*r = Retry{tried: true}
+	*r = Retry{hasRetried: true}
 	return true
 }
 
@@ -96,7 +96,7 @@ type Requested struct {
 
 // Poll queues a check unless its id is known, waits briefly for its end, and returns its report so far.
 func (q *Queue) Poll(ctx context.Context, req *ompb.CheckStore) (*ompb.CheckReport, error) {
-	r := q.find(req)
+	r := q.findOrAdd(req)
 	if r == nil { // the queue is full; an empty report makes the caller poll again
 		ticks.Sleep(ctx, pollWait)
 		return &ompb.CheckReport{}, nil
@@ -107,8 +107,9 @@ func (q *Queue) Poll(ctx context.Context, req *ompb.CheckStore) (*ompb.CheckRepo
 	return proto.CloneOf(r.report), r.err
 }
 
-// find returns the check with the id of the request, and queues it if it is new. It returns nil if the queue is full.
-func (q *Queue) find(req *ompb.CheckStore) *Requested {
+// findOrAdd returns the check with the id of the request, and queues it if it is new. It returns nil if the queue is
+// full.
+func (q *Queue) findOrAdd(req *ompb.CheckStore) *Requested {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if i := slices.IndexFunc(q.runs, func(r *Requested) bool { return r.Id == req.Id }); i >= 0 {

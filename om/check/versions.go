@@ -29,7 +29,7 @@ func (p *pass) currentVersion(row, value []byte) error {
 		p.invalid(name(), "a delete marker is among the current versions")
 	}
 	p.version(v, bodyRows, rowKey(versionReference, row, orderOf(v)), name)
-	p.use(bucket, amount{objects: 1, bytes: int64(v.Size)}, v.MetadataBytes, name)
+	p.addUsage(bucket, amount{objects: 1, bytes: int64(v.Size)}, v.MetadataBytes, name)
 	return nil
 }
 
@@ -49,7 +49,7 @@ func (p *pass) olderVersion(row, value []byte) error {
 	}
 	if !bytes.Equal(bucketAndKey, p.lastKey) { // the first row of a key has its newest version
 		p.lastKey = append(p.lastKey[:0], bucketAndKey...)
-		p.newestOfOlder(row, key, v, name)
+		p.checkNewestNoncurrent(row, key, v, name)
 	}
 	// Most version ids spell out the order. Any other version is found only through the index of version ids.
 	if !containsOrder(v.VersionId) {
@@ -57,9 +57,9 @@ func (p *pass) olderVersion(row, value []byte) error {
 	}
 	p.version(v, bodyRows, rowKey(versionReference, row[:idSize], key, order), name)
 	if v.DeleteMarker {
-		p.use(bucket, amount{}, v.MetadataBytes, name)
+		p.addUsage(bucket, amount{}, v.MetadataBytes, name)
 	} else {
-		p.use(bucket, amount{objects: 1, bytes: int64(v.Size)}, v.MetadataBytes, name)
+		p.addUsage(bucket, amount{objects: 1, bytes: int64(v.Size)}, v.MetadataBytes, name)
 	}
 	return nil
 }
@@ -71,16 +71,16 @@ func containsOrder(versionID string) bool {
 	return isOrder && hex.EncodeToString(order) == versionID
 }
 
-// newestOfOlder checks v, the newest noncurrent version of a key. If the key has a current version, v must be older. If
-// it has none, v must be a delete marker, which also needs a row in markerTable.
-func (p *pass) newestOfOlder(row, key []byte, v *ompb.KeyInfo, name func() string) {
+// checkNewestNoncurrent checks v, the newest noncurrent version of a key. If the key has a current version, v must be
+// older. If it has none, v must be a delete marker, which also needs a row in markerTable.
+func (p *pass) checkNewestNoncurrent(row, key []byte, v *ompb.KeyInfo, name func() string) {
 	currentRow := storedValue(p.rows, rowKey(currentTable, row[:idSize], key))
 	current, _, err := decodeVersion(currentRow) // the check of that row reports an error
 	switch {
 	case currentRow == nil && v.DeleteMarker:
 		p.expectRow(rowKey(markerTable, row[:idSize], key), orderOf(v), name, row)
 	case currentRow == nil:
-		p.name(p.add(ompb.Finding_ERROR, KindMissingRow,
+		p.addObject(p.add(ompb.Finding_ERROR, KindMissingRow,
 			"a key has noncurrent versions, but neither a current one nor a delete marker"), name())
 	case err == nil && bytes.Compare(orderOf(current), orderOf(v)) <= 0:
 		p.invalid(name(), "a noncurrent version is not older than the current one")
@@ -97,7 +97,8 @@ func (p *pass) pastVersion(row, value []byte) error {
 	}
 	name := func() string { return p.names.pastVersion(bucket, key) }
 	if p.buckets[bucket] == nil {
-		p.name(p.add(ompb.Finding_ERROR, KindMissingRow, "the bucket of a soft-deleted object does not exist"), name())
+		p.addObject(p.add(ompb.Finding_ERROR, KindMissingRow, "the bucket of a soft-deleted object does not exist"),
+			name())
 	}
 	p.expectRow(rowKey(removalTable, row[:idSize], position), key, name, nil)
 	p.version(v, bodies, rowKey(pastReference, row[:idSize], position), name)
@@ -145,7 +146,7 @@ func (p *pass) version(v *ompb.KeyInfo, bodyRows [][]byte, reference []byte, nam
 			p.invalid(name(), "a version has %d bytes, but its parts have %d", v.Size, size)
 		}
 	}
-	p.holdBlocks(v.Blocks, stored, reference, name)
+	p.expectBlocks(v.Blocks, stored, reference, name)
 }
 
 // freedLayout checks the row of a freed layout, which is the list of blocks that om keeps for the readers of a removed
@@ -170,8 +171,8 @@ func storedSize(e *ompb.Encryption, size uint64) uint64 {
 	return size
 }
 
-// holdBlocks checks that pieces of blocks add up to a size, and expects a reference to each of the blocks.
-func (p *pass) holdBlocks(pieces []*commonpb.Block, size uint64, reference []byte, name func() string) {
+// expectBlocks checks that pieces of blocks add up to a size, and expects a reference to each of the blocks.
+func (p *pass) expectBlocks(pieces []*commonpb.Block, size uint64, reference []byte, name func() string) {
 	var sum uint64
 	blocks := make([]block, len(pieces))
 	for i, piece := range pieces {
@@ -213,11 +214,11 @@ func (p *pass) upload(row, value []byte) error {
 		if err := proto.Unmarshal(withoutFormatByte(value), &part); err != nil {
 			p.invalid(name(), "row %q cannot be read: %v", partRow, err)
 		}
-		p.holdBlocks(part.Blocks, storedSize(u.Encryption, part.Size), rowKey(partReference, partRow[1:]), name)
+		p.expectBlocks(part.Blocks, storedSize(u.Encryption, part.Size), rowKey(partReference, partRow[1:]), name)
 		used.bytes += int64(part.Size)
 		metadata += part.MetadataBytes
 	}
-	p.use(bucket, used, metadata, name)
+	p.addUsage(bucket, used, metadata, name)
 	return nil
 }
 

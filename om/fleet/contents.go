@@ -23,7 +23,7 @@ func (v *View) Contents() (sum Contents) {
 	for id, n := range v.nodes {
 		if v.healthOf(id) != Dead {
 			living[id] = true
-			sum.Metadata += n.last.MetadataBytes
+			sum.Metadata += n.heartbeat.MetadataBytes
 			for _, r := range n.containers {
 				add(r, 1)
 			}

@@ -65,13 +65,14 @@ func Safer(replicas []FailureDomain, p FailureDomain) bool {
 func ShardExposure(shards []FailureDomain, parity int) int {
 	sum := 0
 	for i, p := range shards {
-		sum += added(shards[:i], p, parity)
+		sum += addedExposure(shards[:i], p, parity)
 	}
 	return sum
 }
 
-// added returns by how much a further shard in the failure domain p raises the ShardExposure of the existing shards.
-func added(shards []FailureDomain, p FailureDomain, parity int) int {
+// addedExposure returns by how much a further shard in the failure domain p raises the ShardExposure of the existing
+// shards.
+func addedExposure(shards []FailureDomain, p FailureDomain, parity int) int {
 	onSameMachine := 0
 	inSameRack := 0
 	for _, q := range shards {

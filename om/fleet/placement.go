@@ -47,7 +47,7 @@ func (v *View) Pick(r Request) ([]*commonpb.Node, error) {
 		case !n.takesUploads(r.Margin):
 			full++
 		default:
-			c := Candidate{ID: id, Domain: DomainOf(n.last.Node), Remaining: n.last.Remaining}
+			c := Candidate{ID: id, Domain: DomainOf(n.heartbeat.Node), Remaining: n.heartbeat.Remaining}
 			candidates = append(candidates, c)
 		}
 	}
@@ -65,7 +65,7 @@ func (v *View) Pick(r Request) ([]*commonpb.Node, error) {
 	chosen := Choose(candidates, r.Want, nil, rand.IntN)
 	nodes := make([]*commonpb.Node, len(chosen))
 	for i, c := range chosen {
-		nodes[i] = v.nodes[c.ID].last.Node
+		nodes[i] = v.nodes[c.ID].heartbeat.Node
 	}
 	return nodes, nil
 }

@@ -12,7 +12,7 @@ import (
 // Spread is like Choose, for shards of which `parity` may be lost.
 func Spread(candidates []Candidate, n int, existing []FailureDomain, parity int, intn func(int) int) []Candidate {
 	return choose(candidates, n, existing, intn, func(shards []FailureDomain, p FailureDomain) int {
-		return added(shards, p, parity)
+		return addedExposure(shards, p, parity)
 	})
 }
 
@@ -50,7 +50,7 @@ func (v *View) Candidates(exclude []string, margin uint64) (list []Candidate) {
 	defer v.mu.Unlock()
 	for id, n := range v.nodes {
 		if v.usable(id, margin) && !slices.Contains(exclude, id) {
-			list = append(list, Candidate{ID: id, Domain: DomainOf(n.last.Node), Remaining: n.last.Remaining})
+			list = append(list, Candidate{ID: id, Domain: DomainOf(n.heartbeat.Node), Remaining: n.heartbeat.Remaining})
 		}
 	}
 	slices.SortFunc(list, func(a, b Candidate) int { return cmp.Compare(a.ID, b.ID) })

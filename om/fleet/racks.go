@@ -19,9 +19,9 @@ type Racks struct {
 	path string
 	log  zerolog.Logger
 
-	mu   sync.Mutex
-	read time.Time // modification time of the file that was read
-	of   map[string]string
+	mu      sync.Mutex
+	modTime time.Time // modification time of the file that was read
+	byHost  map[string]string
 
 	failed error // of the last attempt to read the file
 }
@@ -45,8 +45,8 @@ func (r *Racks) Locate(n *commonpb.Node) {
 	}
 	r.failed = err
 	address, _, _ := net.SplitHostPort(n.Address) // "" after an error, which has no rack
-	if n.Rack = r.of[n.Host]; n.Rack == "" {
-		n.Rack = r.of[address]
+	if n.Rack = r.byHost[n.Host]; n.Rack == "" {
+		n.Rack = r.byHost[address]
 	}
 }
 
@@ -56,10 +56,10 @@ func (r *Racks) refresh() error {
 		return nil
 	}
 	info, err := os.Stat(r.path)
-	if err != nil || info.ModTime().Equal(r.read) {
+	if err != nil || info.ModTime().Equal(r.modTime) {
 		return err
 	}
-	r.read = info.ModTime() // even after an error below, the file is read again only when it changes
+	r.modTime = info.ModTime() // even after an error below, the file is read again only when it changes
 	text, err := os.ReadFile(r.path)
 	if err != nil {
 		return err
@@ -75,6 +75,6 @@ func (r *Racks) refresh() error {
 				r.path, i+1, line)
 		}
 	}
-	r.of = rackByHost
+	r.byHost = rackByHost
 	return nil
 }

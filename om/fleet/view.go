@@ -47,16 +47,16 @@ type View struct {
 }
 
 type node struct {
-	last       *dnpb.Heartbeat // only its scalar fields and disks are used
-	seen       time.Time
-	heard      time.Duration // the View.runningTime of that heartbeat
-	restarted  time.Time     // when last.Process took the place of another process
-	full       bool          // a full container report has come
-	containers map[uint64]*dnpb.ContainerReport
-	used       uint64 // bytes of the disks that containers take
-	shards     map[heldShard]struct{}
-	shardBytes uint64 // like used, of shards
-	former     uint64 // the process before last.Process
+	heartbeat     *dnpb.Heartbeat // only its scalar fields and disks are used
+	seen          time.Time
+	heard         time.Duration // the View.runningTime of that heartbeat
+	restarted     time.Time     // when heartbeat.Process took the place of another process
+	hasFullReport bool          // a full container report has come
+	containers    map[uint64]*dnpb.ContainerReport
+	used          uint64 // bytes of the disks that containers take
+	shards        map[heldShard]struct{}
+	shardBytes    uint64 // like used, of shards
+	formerProcess uint64 // the process before heartbeat.Process
 }
 
 // spaceOf returns the bytes that a replica takes on its disk.
@@ -67,12 +67,12 @@ func spaceOf(r *dnpb.ContainerReport) uint64 { return max(r.GetUsedBytes(), r.Ge
 // which may be wrong. So when the successor is silent, heartbeats of the former process count again.
 // Otherwise a running datanode could stay dead here until it restarts.
 func (n *node) late(hb *dnpb.Heartbeat, silent bool) bool {
-	isFirst := n == nil || n.last == nil
+	isFirst := n == nil || n.heartbeat == nil
 	if isFirst || hb.Process == 0 {
 		return false
 	}
-	isOfReplacedProcess := hb.Process == n.former && !silent
-	isOvertaken := hb.Process == n.last.Process && hb.Sequence < n.last.Sequence
+	isOfReplacedProcess := hb.Process == n.formerProcess && !silent
+	isOvertaken := hb.Process == n.heartbeat.Process && hb.Sequence < n.heartbeat.Sequence
 	return isOfReplacedProcess || isOvertaken
 }
 
@@ -122,21 +122,21 @@ func (v *View) Heartbeat(hb *dnpb.Heartbeat) (wantFull bool) {
 		n = &node{containers: map[uint64]*dnpb.ContainerReport{}, shards: map[heldShard]struct{}{}}
 		v.nodes[id] = n
 	}
-	wasSilent := n.last == nil || v.healthOf(id) != Healthy
+	wasSilent := n.heartbeat == nil || v.healthOf(id) != Healthy
 	if n.late(hb, wasSilent) {
-		return !n.full
+		return !n.hasFullReport
 	}
-	if n.last != nil && n.last.Process != hb.Process {
-		n.former = n.last.Process // so that late heartbeats of the old process are recognized
-		n.full = false            // changes from one process do not apply to another's report
+	if n.heartbeat != nil && n.heartbeat.Process != hb.Process {
+		n.formerProcess = n.heartbeat.Process // so that late heartbeats of the old process are recognized
+		n.hasFullReport = false               // changes from one process do not apply to another's report
 		n.restarted = now
 	}
-	n.last = hb
+	n.heartbeat = hb
 	n.seen = now
 	n.heard = v.runningTime() // unlike seen, this clock stands still while om is paused
 	shards := shardsOf(hb)
 	if hb.FullReport {
-		n.full = true
+		n.hasFullReport = true
 		v.keepOnly(id, hb.Containers, shards)
 	}
 	for _, sh := range shards {
@@ -149,7 +149,7 @@ func (v *View) Heartbeat(hb *dnpb.Heartbeat) (wantFull bool) {
 		close(v.changed)
 		v.changed = make(chan struct{})
 	}
-	return !n.full
+	return !n.hasFullReport
 }
 
 // keepOnly forgets all replicas and shards of a node except the given ones. The caller holds mu.
@@ -302,10 +302,10 @@ type Status struct {
 	FeatureLevel        uint32 // of its release
 	Capacity, Remaining uint64 // of its disks
 	// Used is the space of its containers, from their reports.
-	Used       uint64
-	Containers int  // replicas and shards
-	Full       bool // it has reported all its containers
-	Disks      []*dnpb.Disk
+	Used        uint64
+	Containers  int  // replicas and shards
+	HasReported bool // it has reported all its containers
+	Disks       []*dnpb.Disk
 	// Machine is the same for all datanodes on one machine; "" if unknown.
 	Machine string
 	// OldBackup is the age of its copy of om's metadata if it could not be renewed in time, else 0.
@@ -332,18 +332,18 @@ func (v *View) Status(id string) Status {
 func (v *View) status(id string) Status {
 	s := Status{ID: id, Health: v.healthOf(id)}
 	if n := v.nodes[id]; n != nil {
-		s.Node = n.last.Node
+		s.Node = n.heartbeat.Node
 		s.Seen = n.seen
-		s.Version = n.last.Version
-		s.Disks = n.last.Disks
-		s.Capacity = n.last.Capacity
+		s.Version = n.heartbeat.Version
+		s.Disks = n.heartbeat.Disks
+		s.Capacity = n.heartbeat.Capacity
 		s.Used = n.used + n.shardBytes
-		s.Remaining = n.last.Remaining
+		s.Remaining = n.heartbeat.Remaining
 		s.Containers = len(n.containers) + len(n.shards)
-		s.Full = n.full
-		s.OldBackup = time.Duration(n.last.OldBackupNs)
-		s.Machine = n.last.BootId
-		s.FeatureLevel = n.last.FeatureLevel
+		s.HasReported = n.hasFullReport
+		s.OldBackup = time.Duration(n.heartbeat.OldBackupNs)
+		s.Machine = n.heartbeat.BootId
+		s.FeatureLevel = n.heartbeat.FeatureLevel
 	}
 	return s
 }
@@ -380,7 +380,7 @@ func (v *View) Replica(nodeID string, container uint64) (r *dnpb.ContainerReport
 	if n == nil {
 		return nil, false
 	}
-	return n.containers[container], n.full
+	return n.containers[container], n.hasFullReport
 }
 
 // Usage returns the largest size and the largest number of blocks that the nodes reported for the
@@ -438,7 +438,7 @@ func (v *View) usable(id string, margin uint64) bool {
 // works reports whether a node would take blocks if it had space.
 func (v *View) works(id string) bool {
 	isAvailable := v.healthOf(id) == Healthy && !v.barred[id]
-	return isAvailable && !AllFailed(v.nodes[id].last.Disks)
+	return isAvailable && !AllFailed(v.nodes[id].heartbeat.Disks)
 }
 
 // AllFailed reports whether all disks of a datanode have failed or do not respond. Such a datanode still sends
@@ -452,7 +452,7 @@ func AllFailed(disks []*dnpb.Disk) bool {
 
 // takesUploads reports whether the node has not reached the level Full. margin is diskspace.Settings.UploadMargin.
 func (n *node) takesUploads(margin uint64) bool {
-	return isBeforeFull(n.last.Capacity, n.last.Remaining, margin)
+	return isBeforeFull(n.heartbeat.Capacity, n.heartbeat.Remaining, margin)
 }
 
 func isBeforeFull(capacity, remaining, margin uint64) bool {
@@ -469,7 +469,7 @@ func (v *View) UsableDisks(margin uint64) (disks int) {
 			continue
 		}
 		devices := map[uint64]bool{} // directories on one file system count as one disk
-		for _, d := range n.last.Disks {
+		for _, d := range n.heartbeat.Disks {
 			if !d.Failed && isBeforeFull(d.Capacity, d.Remaining, margin) {
 				devices[d.Device] = true
 			}

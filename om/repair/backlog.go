@@ -148,7 +148,7 @@ func isConversionDue(c *evaluation.Container, v evaluation.Verdict) bool {
 func lostAndLeaving(c *evaluation.Container) (lost, leaving []string) {
 	for _, r := range c.Members() {
 		isDead := r.Node.Health == fleet.Dead && r.Node.State != ompb.InMaintenance
-		isLacking := r.Node.Known && r.Report == nil
+		isLacking := r.Node.HasReported && r.Report == nil
 		switch {
 		case isDead, isLacking, r.Report.GetState() == dnpb.ContainerState_UNHEALTHY:
 			lost = append(lost, r.Node.ID)
@@ -199,7 +199,7 @@ func (a *assessment) countDone(last *assessment) {
 // Backlogs returns the unfinished work by the kinds of ompb.Work, as of the last round. It leaves out routine work. The
 // keys of silent are the datanodes that do not answer, but do not count as dead yet.
 func (m *Manager) Backlogs(silent map[string]time.Duration) map[string]Backlog {
-	last := m.last.Load()
+	last := m.lastAssessment.Load()
 	isSilent := func(node string) bool {
 		_, found := silent[node]
 		return found
@@ -265,7 +265,7 @@ func (r *running) byContainer(isSilent func(string) bool) (copying map[uint64]bo
 // UntilRebuild returns the silent datanodes whose rebuild has not begun yet, each with the time until it counts as
 // dead. unreachable has those that have just failed a probe, which shows a loss long before the datanode is stale.
 func (m *Manager) UntilRebuild(unreachable map[string]bool) map[string]time.Duration {
-	last := m.last.Load()
+	last := m.lastAssessment.Load()
 	silent := map[string]time.Duration{}
 	for id, containers := range last.needed {
 		if containers == 0 || last.dead[id] {

@@ -153,15 +153,15 @@ func (d *damage) begin(containers []uint64, urgent bool, backup *commonpb.Node) 
 	}
 }
 
-// check returns the check of a container, nil if there is none.
-func (d *damage) check(container uint64) *planner.Check {
+// pendingCheck returns the check of a container, nil if there is none.
+func (d *damage) pendingCheck(container uint64) *planner.Check {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.checks[container]
 }
 
-// checked removes the finished check c, unless a newer check of the container has replaced it.
-func (d *damage) checked(container uint64, c *planner.Check) {
+// endCheck removes the finished check c, unless a newer check of the container has replaced it.
+func (d *damage) endCheck(container uint64, c *planner.Check) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.checks[container] == c {

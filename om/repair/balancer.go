@@ -100,9 +100,9 @@ func (b *balancer) request(now time.Time, offers *planner.Offers) *planner.Balan
 	return &planner.Balance{Offers: offers, Threshold: b.threshold, Bytes: b.budget}
 }
 
-// proceed records the outcome of one round: it subtracts the ordered bytes from the budget of the iteration. If nothing
-// more can be moved (o.Idle), it stops the balancer, or pauses it until nextIteration with a new budget.
-func (b *balancer) proceed(o planner.Outcome, nextIteration time.Time, log zerolog.Logger) {
+// recordRound records the outcome of one round: it subtracts the ordered bytes from the budget of the iteration. If
+// nothing more can be moved (o.Idle), it stops the balancer, or pauses it until nextIteration with a new budget.
+func (b *balancer) recordRound(o planner.Outcome, nextIteration time.Time, log zerolog.Logger) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.budget -= o.Ordered

@@ -3,9 +3,9 @@
 //
 // Invariant: assessing a clean container again would yield its cached share of the counts and no work. Every input of
 // describe must therefore be covered in one of four ways. sameConditions compares the inputs that all containers have
-// in common. survey.changes lists the containers whose own inputs have changed. expiry accounts for the passing of
-// time. Any other input sets survey.uncacheable, which keeps the container dirty. No order or deletion is ever
-// based on a cached result.
+// in common. survey.outdatedResults lists the containers whose own inputs have changed. expiry accounts for the passing
+// of time. Any other input sets survey.uncacheable, which keeps the container dirty. No order or deletion is ever based
+// on a cached result.
 
 package repair
 
@@ -24,11 +24,11 @@ const maxCacheAge = 2 * time.Hour
 
 // resultCache caches the results of one round for the next.
 type resultCache struct {
-	last  *survey
-	index uint64 // the log index up to which changes of containers have been seen
-	clean map[uint64]cachedResult
-	sum   *tally          // of the clean containers
-	dirty map[uint64]bool // the containers that the next round must assess
+	lastSurvey *survey
+	index      uint64 // the log index up to which changes of containers have been seen
+	clean      map[uint64]cachedResult
+	sum        *tally          // of the clean containers
+	dirty      map[uint64]bool // the containers that the next round must assess
 	// exposures holds evaluation.Container.LeastExposure for the schemes of the clean containers.
 	exposures map[ompb.Scheme]int
 }
@@ -49,7 +49,7 @@ func (s *survey) assessChanged(withOffers bool) (*assessment, error) {
 	defer s.assessing.Unlock()
 	cache := s.resultCache
 	s.resultCache = nil // after an error, the next round assesses everything
-	changed, index, err := s.changes(cache, s.view.TakeTouched())
+	changed, index, err := s.outdatedResults(cache, s.view.TakeTouched())
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func (s *survey) assessChanged(withOffers bool) (*assessment, error) {
 		changed = setOf(s.view.Held()) // all that datanodes report, for the search for unknown containers below
 		err = s.loadContainers(s.assessor(a, cache, withOffers))
 	} else {
-		a.unread = cache.invalidate(s, changed)
+		a.needBucketLookup = cache.invalidate(s, changed)
 		cache.dirty = map[uint64]bool{}
 		a.merge(cache.sum) // the counts of the containers that are still clean
 		add := s.assessor(a, cache, false)
@@ -80,7 +80,7 @@ func (s *survey) assessChanged(withOffers bool) (*assessment, error) {
 		}
 	}
 	s.addForecast(a)
-	cache.last = s
+	cache.lastSurvey = s
 	cache.index = index
 	s.resultCache = cache
 	return a, nil
@@ -97,10 +97,11 @@ func (s *survey) canReuse(cache *resultCache, changed map[uint64]bool) bool {
 	return len(changed) <= cheapLookups+len(cache.clean)
 }
 
-// changes returns the containers whose cached results cannot be used, or nil if that is unknown and all must be
-// assessed. The result covers the raft log up to the returned index. touched has the containers with new reports from
-// datanodes, or is nil if those are unknown; changes adds to that map.
-func (s *survey) changes(cache *resultCache, touched map[uint64]bool) (ids map[uint64]bool, index uint64, err error) {
+// outdatedResults returns the containers whose cached results are outdated, as of the returned log index. touched has
+// the containers with new reports from datanodes, and is extended to form the result. For both maps, nil means
+// "unknown": all containers must then be assessed.
+func (s *survey) outdatedResults(cache *resultCache, touched map[uint64]bool) (ids map[uint64]bool, index uint64,
+	err error) {
 	ids = touched
 	if cache == nil { // there is no earlier round to compare with, but the caller needs the index
 		ids = nil
@@ -112,10 +113,10 @@ func (s *survey) changes(cache *resultCache, touched map[uint64]bool) (ids map[u
 	}
 	for _, more := range []map[uint64]bool{
 		withChangedRow,
-		cache.dirty,           // had no result that could be cached
-		cache.last.load.Busy,  // had an order in the previous round, or got one from it
-		s.load.Busy,           // have an order now
-		s.damage.containers(), // have a pending check
+		cache.dirty,                // had no result that could be cached
+		cache.lastSurvey.load.Busy, // had an order in the previous round, or got one from it
+		s.load.Busy,                // have an order now
+		s.damage.containers(),      // have a pending check
 		s.damage.failedWrites(),
 	} {
 		maps.Copy(ids, more)
@@ -139,7 +140,7 @@ func (s *survey) sameConditions(cache *resultCache) bool {
 			return false
 		}
 	}
-	last := cache.last
+	last := cache.lastSurvey
 	clockWentBack := s.at.UnixNano() < last.at.UnixNano()
 	if clockWentBack || s.ready != last.ready {
 		return false
@@ -162,10 +163,10 @@ func (s *survey) sameGoals(o *survey) bool {
 
 // sameWishes reports whether the buckets want the same schemes in two surveys.
 func (s *survey) sameWishes(o *survey) bool {
-	if s.mixed != o.mixed {
+	if s.schemesDiffer != o.schemesDiffer {
 		return false
 	}
-	if s.mixed { // the buckets want different schemes, so each one matters
+	if s.schemesDiffer { // the buckets want different schemes, so each one matters
 		return maps.Equal(s.choices, o.choices)
 	}
 	// While all buckets want the same, it matters only whether there are any.
@@ -183,7 +184,7 @@ func (cache *resultCache) invalidate(s *survey, changed map[uint64]bool) (unread
 			changed[id] = true
 		}
 		// The buckets of a container matter only if buckets want different schemes, and its own scheme follows theirs.
-		dependsOnBuckets := s.mixed && r.follows
+		dependsOnBuckets := s.schemesDiffer && r.follows
 		if !dependsOnBuckets || changed[id] {
 			continue
 		}
@@ -209,7 +210,8 @@ func (cache *resultCache) note(s *survey, c *evaluation.Container, v evaluation.
 		return
 	}
 	need, wanted := neededAndWanted(c)
-	cache.clean[id] = cachedResult{until: s.expiry(c.Info), share: sh, agreed: agreed(c), need: need, wanted: wanted}
+	cache.clean[id] = cachedResult{until: s.expiry(c.Info), share: sh, agreed: membersAreComplete(c),
+		need: need, wanted: wanted}
 	cache.sum.count(sh, 1)
 	if c.Info.Encoding != nil {
 		// The result holds only while the best possible placement of this scheme stays the same.
@@ -220,7 +222,7 @@ func (cache *resultCache) note(s *survey, c *evaluation.Container, v evaluation.
 // needsNothing reports whether a container is healthy, and no work for it is due or running.
 func needsNothing(c *evaluation.Container, v evaluation.Verdict) bool {
 	looksHealthy := v.Health == evaluation.Healthy && !v.Suspect
-	if !looksHealthy || c.Lacks {
+	if !looksHealthy || c.HasLostBlocks {
 		return false
 	}
 	hasDueWork := len(v.Actions) > 0 || v.Waits != ""

@@ -65,7 +65,7 @@ func (a *audit) compare(t interface{ Fatalf(string, ...any) }) {
 	if a.skip {
 		return
 	}
-	got, want := a.m.last.Load(), a.full
+	got, want := a.m.lastAssessment.Load(), a.full
 	if !proto.Equal(got.ReplicationReport, want.ReplicationReport) || got.summary() != want.summary() {
 		t.Fatalf("the round has found\n%v\n%s\nbut all containers give\n%v\n%s",
 			got.ReplicationReport, got.summary(), want.ReplicationReport, want.summary())
@@ -76,7 +76,7 @@ func (a *audit) compare(t interface{ Fatalf(string, ...any) }) {
 func (a *assessment) summary() string {
 	var work []string
 	for _, f := range a.work {
-		work = append(work, fmt.Sprint(f.Container.Info.Id, f.Verdict, a.checked[f.Container.Info.Id]))
+		work = append(work, fmt.Sprint(f.Container.Info.Id, f.Verdict, a.toCheck[f.Container.Info.Id]))
 	}
 	slices.Sort(work)
 	positive := func(m map[string]int) map[string]int {
@@ -85,7 +85,7 @@ func (a *assessment) summary() string {
 		return m
 	}
 	return fmt.Sprintln(positive(a.members), positive(a.needed), a.unhealthy, a.unknown, a.suspect, a.surplus, a.waiting,
-		a.unconfirmed, a.late, a.due, a.fence, a.over, slices.Sorted(slices.Values(a.unread)), work)
+		a.unconfirmed, a.late, a.due, a.toFence, a.toForget, slices.Sorted(slices.Values(a.needBucketLookup)), work)
 }
 
 // TestRoundsAgreeWithFullAssessments leaves time between random changes, so that they meet clean containers.

@@ -45,11 +45,11 @@ func (s *survey) carryOut(ctx context.Context, p *plan, bal *balancer) error {
 			c.More = c.More || !c.Check.Ordered[step.Node]
 		}
 		if !c.More { // no order is left to give
-			s.damage.checked(c.Container, c.Check)
+			s.damage.endCheck(c.Container, c.Check)
 		}
 	}
 	if bal != nil {
-		bal.proceed(p.Balanced, s.at.Add(s.cfg.BalancerInterval), s.log)
+		bal.recordRound(p.Balancing, s.at.Add(s.cfg.BalancerInterval), s.log)
 	}
 	return errors.Join(errs...)
 }
@@ -125,9 +125,9 @@ func verifies(s *planner.Step) bool {
 	return s.Locals != nil || fetchesFromBackup
 }
 
-// arrivals turns finished copies and rebuilds into members of their containers. Replicas and shards that were written
-// for a conversion become members later, in switchOver.
-func (m *Manager) arrivals(ctx context.Context) error {
+// admitFinishedCopies turns finished copies and rebuilds into members of their containers. Replicas and shards that
+// were written for a conversion become members later, in switchOver.
+func (m *Manager) admitFinishedCopies(ctx context.Context) error {
 	copied := m.running.copied()
 	for _, key := range inOrder(copied) {
 		t := copied[key]

@@ -14,9 +14,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// holdsBack reports whether a container keeps one of its nodes from going into maintenance, because the
+// delaysMaintenance reports whether a container keeps one of its nodes from going into maintenance, because the
 // other replicas or shards would not suffice.
-func (m *Manager) holdsBack(c evaluation.Container, v evaluation.Verdict, node string) bool {
+func (m *Manager) delaysMaintenance(c evaluation.Container, v evaluation.Verdict, node string) bool {
 	if v.Health == evaluation.Empty {
 		return false
 	}
@@ -42,9 +42,9 @@ func (m *Manager) holdsBack(c evaluation.Container, v evaluation.Verdict, node s
 	return others < min(m.cfg.MaintenanceMinimum, c.Factor)
 }
 
-// moveStates completes decommissioning and maintenance of nodes, and forgets nodes that have been
+// advanceNodeStates completes decommissioning and maintenance of nodes, and forgets nodes that have been
 // dead and empty for Config.ForgetAfter.
-func (m *Manager) moveStates(ctx context.Context, s *survey, a *assessment) error {
+func (m *Manager) advanceNodeStates(ctx context.Context, s *survey, a *assessment) error {
 	var errs []error
 	for _, n := range m.nodes.All() {
 		id := n.Node.Id

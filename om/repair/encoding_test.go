@@ -258,7 +258,7 @@ func TestALostShardWaitsForANewDisk(t *testing.T) {
 	}
 	c.addDisk("a")
 	c.settle(rs22)
-	if n := c.repl.last.Load().members["dn00"]; n > 0 {
+	if n := c.repl.lastAssessment.Load().members["dn00"]; n > 0 {
 		t.Errorf("the old datanode cannot be forgotten: it has %d containers", n)
 	}
 }

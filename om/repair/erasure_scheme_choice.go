@@ -17,16 +17,16 @@ type schemes struct {
 	auto     ompb.Scheme
 	choices  map[uint64]choice // by bucket
 	resolved map[choice]wish
-	// mixed is true if buckets want different schemes, so that a container's goal depends on which buckets own its
-	// blocks. Otherwise common is the wish of all buckets.
-	mixed  bool
-	common wish
+	// schemesDiffer is true if buckets want different schemes, so that a container's goal depends on which buckets own
+	// its blocks. Otherwise common is the wish of all buckets.
+	schemesDiffer bool
+	common        wish
 }
 
 // permanentDatanodes lists the datanodes that stay, regardless of health, so that an outage does not change any scheme.
 // A dead datanode counts until it has been replaced in all non-empty containers, or while its whole machine is down.
 func (s *survey) permanentDatanodes() (list []fleet.Candidate) {
-	last := s.last.Load()
+	last := s.lastAssessment.Load()
 	down := s.machinesDown()
 	for _, registered := range s.nodes.All() {
 		n := s.datanode(registered.Node.Id)
@@ -64,7 +64,7 @@ func (s *survey) surveySchemes(permanent []fleet.Candidate) {
 		s.common = s.resolve(c) // fills s.resolved; any wish will do, since common is used only if all are alike
 	}
 	for _, w := range s.resolved {
-		s.mixed = s.mixed || !w.hasSameEffect(s.common)
+		s.schemesDiffer = s.schemesDiffer || !w.hasSameEffect(s.common)
 	}
 }
 
@@ -109,11 +109,11 @@ func (s *survey) goal(c *evaluation.Container) evaluation.Goal {
 	if len(wanted) > 0 { // otherwise none of the container's blocks belongs to a known bucket
 		w := slices.MaxFunc(wanted, compareWishes) // the safest scheme that one of its buckets wants
 		// A single replica may be what its writer has asked for. It gets more redundancy only if a bucket has
-		// explicitly chosen a redundant scheme (raises).
-		if c.Factor > 1 || w.raises() {
-			scheme, dependsOnSpace := s.cluster.Worthwhile(c, w.scheme, s.cfg.EncodeMinSize)
+		// explicitly chosen a redundant scheme.
+		if c.Factor > 1 || w.overridesSingleReplica() {
+			scheme, dependsOnSpace := s.cluster.ChooseScheme(c, w.scheme, s.cfg.EncodeMinSize)
 			g.Scheme = scheme
-			g.Raise = w.raises()
+			g.Raise = w.overridesSingleReplica()
 			// Free space changes without any change to the container, so such a result must not be cached.
 			s.uncacheable = s.uncacheable || dependsOnSpace
 		}
@@ -132,7 +132,7 @@ func (s *survey) wishesOf(info *ompb.ContainerInfo) (list []wish, unknown bool) 
 		return []wish{s.resolve(choice{info.Replication, info.Scheme})}, false
 	case len(s.choices) == 0: // there are no buckets
 		return nil, false
-	case !s.mixed: // all buckets want the same
+	case !s.schemesDiffer: // all buckets want the same
 		return []wish{s.common}, false
 	}
 	buckets := s.wishes.bucketsOf(info.Id)

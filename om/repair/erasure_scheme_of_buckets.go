@@ -50,13 +50,13 @@ func compareWishes(a, b wish) int {
 	return cmp.Or(cmp.Compare(a.tolerance, b.tolerance), rank(a)-rank(b), cmp.Compare(b.scheme.Data, a.scheme.Data))
 }
 
-// raises reports whether the wish applies to containers with one replica. Without an explicit choice such containers
-// stay as they are, because their writer may have asked for one replica in a bucket with three.
-func (w wish) raises() bool { return w.chosen && w.tolerance > 0 }
+// overridesSingleReplica reports whether the wish also applies to containers with one replica. That takes an explicit
+// choice, because their writer may have asked for one replica in a bucket with three.
+func (w wish) overridesSingleReplica() bool { return w.chosen && w.tolerance > 0 }
 
 // hasSameEffect reports whether two wishes give every container the same goal.
 func (w wish) hasSameEffect(other wish) bool {
-	return w.scheme == other.scheme && w.raises() == other.raises()
+	return w.scheme == other.scheme && w.overridesSingleReplica() == other.overridesSingleReplica()
 }
 
 // These constants limit the time spent on looking up which buckets have blocks in a container.

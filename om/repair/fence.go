@@ -32,10 +32,10 @@ func (s *survey) unchangedFor(info *ompb.ContainerInfo) time.Duration {
 // A dead datanode that is being decommissioned is not expected to return.
 const earlyFence = 15 * time.Minute
 
-// onlyKeepsTheDead reports whether an empty container should be fenced early. A dead member can leave the replica set
-// only after the fence, which forbids further commits. The living members have no blocks, so the fence refuses only
+// deadMemberAwaitsFence reports whether an empty container should be fenced early. A dead member can leave the replica
+// set only after the fence, which forbids further commits. The living members have no blocks, so the fence refuses only
 // commits that nobody could read.
-func (s *survey) onlyKeepsTheDead(info *ompb.ContainerInfo, v evaluation.Verdict) bool {
+func (s *survey) deadMemberAwaitsFence(info *ompb.ContainerInfo, v evaluation.Verdict) bool {
 	isKnownEmpty := v.Health == evaluation.Empty && s.ready
 	awaitsFence := !info.Fenced && !info.Preserved // a preserved container is never fenced
 	if !isKnownEmpty || !awaitsFence {
@@ -101,8 +101,8 @@ func (m *Manager) fenceOld(ctx context.Context, containers []uint64) error {
 // maxForgotten limits the containers that one log entry removes, because om scans the deleted rows of each container.
 const maxForgotten = 20
 
-// isOver reports whether nothing is left of a container, and no registered datanode can bring anything back.
-func (s *survey) isOver(c *evaluation.Container, v evaluation.Verdict) bool {
+// isGoneForGood reports whether nothing is left of a container, and no registered datanode can bring anything back.
+func (s *survey) isGoneForGood(c *evaluation.Container, v evaluation.Verdict) bool {
 	staysEmpty := v.Health == evaluation.Empty && c.Info.Fenced
 	isIdle := len(v.Actions) == 0 && !s.load.Busy[c.Info.Id]
 	if !staysEmpty || !isIdle {
@@ -111,17 +111,17 @@ func (s *survey) isOver(c *evaluation.Container, v evaluation.Verdict) bool {
 	if !s.ready {
 		return false // a datanode that has not reported yet may hold the container
 	}
-	return !s.view.IsHeld(c.Info.Id) && len(s.mayHold(c.Info, s)) == 0
+	return !s.view.IsHeld(c.Info.Id) && len(s.possibleHolders(c.Info, s)) == 0
 }
 
-// forgetOver removes containers from memory and from the metadata. Nothing must be left of them: they are empty and
-// fenced, and no datanode holds them or can bring them back.
-func (m *Manager) forgetOver(ctx context.Context, containers []uint64) error {
+// forgetContainers removes containers from memory and from the metadata. Nothing must be left of them: they are empty
+// and fenced, and no datanode holds them or can bring them back.
+func (m *Manager) forgetContainers(ctx context.Context, containers []uint64) error {
 	if len(containers) == 0 || m.stopped.Load() {
 		return nil
 	}
 	for _, id := range containers {
-		m.damage.checked(id, m.damage.check(id)) // drops a pending check
+		m.damage.endCheck(id, m.damage.pendingCheck(id))
 		m.missing.forget(id)
 		m.wishes.forget(id)
 	}

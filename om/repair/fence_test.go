@@ -39,7 +39,7 @@ func TestAnEmptyContainerIsForgotten(t *testing.T) {
 	if c.log[kept] == nil {
 		t.Errorf("container %d is forgotten too, want it kept", kept)
 	}
-	if got := c.repl.damage.check(id); got != nil {
+	if got := c.repl.damage.pendingCheck(id); got != nil {
 		t.Errorf("the forgotten container has the check %+v, want none", got)
 	}
 	if c.repl.resultCache.dirty[id] {

@@ -44,19 +44,19 @@ func (m *Manager) survey(at time.Time, states map[string]ompb.NodeState) *survey
 	for _, n := range m.nodes.All() {
 		st := m.view.Status(n.Node.Id)
 		node := evaluation.Node{
-			ID:     n.Node.Id,
-			Domain: fleet.DomainOf(n.Node),
-			Health: st.Health,
-			State:  n.State(),
-			Free:   st.Remaining,
-			Known:  st.Full, // it has sent a full report of its containers
+			ID:          n.Node.Id,
+			Domain:      fleet.DomainOf(n.Node),
+			Health:      st.Health,
+			State:       n.State(),
+			Free:        st.Remaining,
+			HasReported: st.HasReported,
 		}
 		if to, changed := states[node.ID]; changed {
 			node.State = to
 		}
 		s.datanodes[node.ID] = node
 		s.statuses[node.ID] = st
-		if !node.Known && node.Health != fleet.Dead {
+		if !node.HasReported && node.Health != fleet.Dead {
 			s.ready = false // its full report is still to come
 		}
 		facts.Datanodes[node.ID] = planner.Datanode{
@@ -77,8 +77,8 @@ func (s *survey) describe(info *ompb.ContainerInfo, listed func() bool) evaluati
 	if err != nil {
 		factor = s.cfg.Replication // cannot happen: the metadata checks names
 	}
-	since, isSuspect := s.last.Load().suspect[info.Id]
-	check := s.damage.check(info.Id)
+	since, isSuspect := s.lastAssessment.Load().suspect[info.Id]
+	check := s.damage.pendingCheck(info.Id)
 	c := evaluation.Container{
 		Info:               info,
 		Factor:             s.view.Copies(factor),
@@ -88,7 +88,7 @@ func (s *survey) describe(info *ompb.ContainerInfo, listed func() bool) evaluati
 		Settled:            isSuspect && s.at.Sub(since) >= s.cfg.Settle,
 		Arriving:           s.load.Arriving(info.Id),
 		Checking:           check != nil,
-		Lacks:              s.missing.has(info.Id),
+		HasLostBlocks:      s.missing.has(info.Id),
 		Fruitless:          s.running.isFruitless(info.Id),
 	}
 	s.addShards(&c)
@@ -156,7 +156,7 @@ func (s *survey) describeEncoded(c *evaluation.Container, listed func() bool) {
 // shards of the container that registered datanodes report.
 func (s *survey) addShards(c *evaluation.Container) {
 	shard := func(sh fleet.Shard, member bool) evaluation.Shard {
-		r := s.held(heldKey{replicaKey{c.Info.Id, sh.Node}, sh.ID()}, sh.Report, member)
+		r := s.describeCopy(heldKey{replicaKey{c.Info.Id, sh.Node}, sh.ID()}, sh.Report, member)
 		return evaluation.Shard{Replica: r, Encoding: sh.Encoding, Number: sh.Number}
 	}
 	// The metadata names the members. Their reports, if there are any, are filled in below.
@@ -197,12 +197,12 @@ const (
 
 func (s *survey) replica(container uint64, node string, member bool) evaluation.Replica {
 	report, _ := s.view.Replica(node, container)
-	return s.held(heldKey{replicaKey: replicaKey{container, node}}, report, member)
+	return s.describeCopy(heldKey{replicaKey: replicaKey{container, node}}, report, member)
 }
 
-// held describes a replica or a shard, from its report and the results of its earlier orders. member says whether the
-// container's row names the node.
-func (s *survey) held(at heldKey, report *dnpb.ContainerReport, member bool) evaluation.Replica {
+// describeCopy describes a replica or a shard, from its report and the results of its earlier orders. member says
+// whether the container's row names the node.
+func (s *survey) describeCopy(at heldKey, report *dnpb.ContainerReport, member bool) evaluation.Replica {
 	// compared says that an order has reconciled it with om's list of blocks. That is void if it is no longer reported.
 	failures, comparedContent, compared := s.running.history(at)
 	compared = compared && report != nil

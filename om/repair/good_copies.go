@@ -37,7 +37,7 @@ type copyCount struct {
 // leastAcks is how many of three replicas must acknowledge a write.
 func (m *Manager) Copies(fresh map[string]bool, leastAcks int) ([]safety.Group, error) {
 	n := m.newCopyCount(m.survey(m.now(), nil), fresh, leastAcks)
-	groups, toLookUp, err := n.cleanCopies() // from the cache of the last round
+	groups, toLookUp, err := n.cachedCopies() // from the cache of the last round
 	if err != nil {
 		return nil, err
 	}
@@ -71,18 +71,18 @@ func (m *Manager) newCopyCount(s *survey, fresh map[string]bool, leastAcks int) 
 	maps.DeleteFunc(n.incomplete, func(_ uint64, check *planner.Check) bool { return !check.Urgent })
 	n.badBlocks = m.running.badBlocks()
 	n.failed = m.damage.failedWrites()
-	n.lastRound = m.last.Load()
+	n.lastRound = m.lastAssessment.Load()
 	return n
 }
 
-// cleanCopies returns, from the cache, the copies of the containers whose replicas or shards had the same content in
-// the last round, and for which nothing has changed since. toLookUp has the other containers, which the caller must
-// look up; nil means all containers.
-func (n *copyCount) cleanCopies() (groups []safety.Group, toLookUp map[uint64]bool, err error) {
+// cachedCopies returns the copies of the containers that need no lookup. Their replicas or shards agreed in the last
+// round, and nothing has changed since. toLookUp has the other containers. It is nil if the cache cannot be used, and
+// the caller must then look up all containers.
+func (n *copyCount) cachedCopies() (groups []safety.Group, toLookUp map[uint64]bool, err error) {
 	n.assessing.Lock()
 	defer n.assessing.Unlock()
 	cache := n.resultCache
-	toLookUp, _, err = n.changes(cache, n.view.Touched())
+	toLookUp, _, err = n.outdatedResults(cache, n.view.Touched())
 	if toLookUp == nil || err != nil {
 		return nil, nil, err
 	}
@@ -144,12 +144,11 @@ func (n *copyCount) copiesOf(c *evaluation.Container) (g safety.Group) {
 // condition returns how far a replica or shard can be relied on. complete has the content ids that are known to include
 // every acknowledged block.
 func (n *copyCount) condition(c *evaluation.Container, r evaluation.Replica, complete []contentID) safety.Condition {
-	// Known means that the node has reported all its containers. Lacks means that some blocks are on no datanode.
-	shouldBeReported := r.Node.Known && c.Info.State == dnpb.ContainerState_CLOSED
+	shouldBeReported := r.Node.HasReported && c.Info.State == dnpb.ContainerState_CLOSED
 	switch {
-	case c.Lacks && n.MissingObjectCount() > 0: // objects may need the lost blocks, which every copy lacks
+	case c.HasLostBlocks && n.MissingObjectCount() > 0: // objects may need the lost blocks, which every copy lacks
 		return safety.Gone
-	case c.Lacks: // the objects have not been counted yet, or have just been purged
+	case c.HasLostBlocks: // the objects have not been counted yet, or have just been purged
 		return safety.Unconfirmed
 	case r.Report == nil && shouldBeReported:
 		return safety.Gone
@@ -224,9 +223,9 @@ func (a *assessment) isUnconfirmed(info *ompb.ContainerInfo) bool {
 	return a.unconfirmed[info.Id] || isFromEarlierTerm
 }
 
-// agreed reports whether a container and all its members are closed, and the members have the same content or were each
-// completed from om's list.
-func agreed(c *evaluation.Container) bool {
+// membersAreComplete reports whether all replicas or shards of a container are closed and known to be complete.
+// There are two proofs: all have the same content, or each was verified against om's list of blocks.
+func membersAreComplete(c *evaluation.Container) bool {
 	members := c.Members()
 	same := !c.AllMayLackBlocks()
 	verified := true

@@ -28,8 +28,8 @@ func (s *survey) plan(a *assessment, bal *balancer, unlimited bool) (*plan, erro
 	for _, f := range a.work {
 		id := f.Container.Info.Id
 		f.Deletions = s.dueDeletions(a, f)
-		if a.checked[id] {
-			f.Check = s.damage.check(id)
+		if a.toCheck[id] {
+			f.Check = s.damage.pendingCheck(id)
 		}
 		request.Findings = append(request.Findings, f)
 	}
@@ -73,7 +73,7 @@ func (s *survey) findDamage() (damage []planner.Damage, stale []replicaKey, _ er
 			continue
 		}
 		locals := bad[at][:min(len(bad[at]), maxBadOrdered)]
-		check := s.damage.check(at.container)
+		check := s.damage.pendingCheck(at.container)
 		damage = append(damage, planner.Damage{Container: c, Node: at.node, Locals: locals, Check: check})
 	}
 	return damage, stale, nil

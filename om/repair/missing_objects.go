@@ -32,7 +32,7 @@ const (
 type missingBlocks struct {
 	all    bool     // there is no replica, or there are too few shards
 	locals []uint64 // in order
-	nodes  []string // see mayHold
+	nodes  []string // see possibleHolders
 }
 
 func (m *missingBlocks) has(local uint64) bool {
@@ -174,7 +174,7 @@ func (m *Manager) findMissing() (map[uint64]*missingBlocks, error) {
 			out[info.Id] = &missingBlocks{all: true}
 		}
 		if gone := out[info.Id]; gone != nil {
-			gone.nodes = m.mayHold(info, s)
+			gone.nodes = m.possibleHolders(info, s)
 		}
 	})
 	return out, err
@@ -188,8 +188,8 @@ func (m *Manager) LacksBlocks() bool {
 	return m.missing.count > 0 || containers > 0
 }
 
-// Checking reports whether there may be missing blocks that this leader does not know about yet,
-// because a datanode has not reported its incomplete replicas or because their check is still running.
+// Checking reports whether this leader may still discover missing blocks. That is so until each living datanode has
+// reported its incomplete replicas, and these have been checked.
 // fetching reports whether such a check needs the backup. (One complete shard removes its container
 // from the missingIndex, but the other shards still have to read from the backup.)
 //
@@ -229,10 +229,9 @@ func (m *Manager) Checking() (checking, fetching bool, err error) {
 	return checking, fetching, nil
 }
 
-// mayHold returns the datanodes that may bring back a replica or a shard of the container: members of the replica set
-// with a failed disk or with shards that they have not reported yet, and dead datanodes that are members, have reported
-// a replica, or have not sent a full report to this om.
-func (m *Manager) mayHold(info *ompb.ContainerInfo, s *survey) (ids []string) {
+// possibleHolders returns the datanodes that may have an unreachable replica or shard of a container. Such a
+// copy comes back if a dead datanode returns, a failed disk recovers, or a late report arrives.
+func (m *Manager) possibleHolders(info *ompb.ContainerInfo, s *survey) (ids []string) {
 	holders := m.view.Holders(info.Id)
 	for id, n := range s.datanodes {
 		member := slices.Contains(info.Nodes, id)
@@ -240,10 +239,10 @@ func (m *Manager) mayHold(info *ompb.ContainerInfo, s *survey) (ids []string) {
 		switch {
 		case n.Health == fleet.Dead:
 			hadIt := member || slices.Contains(holders, id)
-			mayHaveIt = hadIt || !n.Known
+			mayHaveIt = hadIt || !n.HasReported
 		case member:
 			hasFailedDisk := slices.ContainsFunc(s.statuses[id].Disks, func(d *dnpb.Disk) bool { return d.Failed })
-			hasUnreportedShard := info.Encoding != nil && !n.Known
+			hasUnreportedShard := info.Encoding != nil && !n.HasReported
 			mayHaveIt = hasFailedDisk || hasUnreportedShard
 		}
 		if mayHaveIt {
@@ -274,9 +273,9 @@ func (m *Manager) MissingObjects(ctx context.Context, op *ompb.ListMissingObject
 	return &ompb.Response{Result: &ompb.Response_MissingObjects{MissingObjects: page}}, nil
 }
 
-// missingObjects returns up to limit objects that have missing blocks, starting after the row key after.
-// Each object is listed once, with its first missing block. If past is set, it lists past versions and
-// parts of uploads instead.
+// missingObjects returns a page of up to limit objects that have missing blocks. It finds them through the reference
+// rows of those blocks. after is the Next of the previous page. With past, it lists past versions and parts of uploads
+// instead.
 func (m *Manager) missingObjects(ctx context.Context, missing map[uint64]*missingBlocks, past bool, after []byte,
 	limit int) (*ompb.MissingObjects, error) {
 	page := &ompb.MissingObjects{}

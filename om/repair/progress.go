@@ -35,7 +35,7 @@ func (r *running) progressOf(container uint64) (copying, failed bool) {
 
 // IsSettled reports whether no container is known to lack copies or to have damaged blocks.
 func (m *Manager) IsSettled() bool {
-	last := m.last.Load()
+	last := m.lastAssessment.Load()
 	lacking := []evaluation.Health{evaluation.UnderReplicated, evaluation.Unhealthy, evaluation.Missing}
 	if !last.GetLeaderReady() || len(last.unconfirmed) > 0 {
 		return false

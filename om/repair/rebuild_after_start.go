@@ -27,7 +27,7 @@ func (m *Manager) RebuildWaitsFor(node string) string {
 		return "this datanode is comparing its containers with the metadata"
 	}
 	reported := value.(time.Time) // when the datanode finished that comparison
-	lastRound := m.last.Load()
+	lastRound := m.lastAssessment.Load()
 	for _, n := range m.nodes.All() {
 		id := n.Node.Id
 		// The last round has relied on the copies of this datanode.
@@ -60,8 +60,7 @@ func (a *assessment) noteRebuildable(n *copyCount, c *evaluation.Container, v ev
 	if !c.Listed || c.Info.InBackup() {
 		return
 	}
-	// Lacks means that some blocks are on no datanode at all.
-	lacksOnlyLostBlocks := c.Lacks && v.Health != evaluation.UnderReplicated
+	lacksOnlyLostBlocks := c.HasLostBlocks && v.Health != evaluation.UnderReplicated
 	if isUnreadable(v) || lacksOnlyLostBlocks {
 		return
 	}

@@ -45,11 +45,11 @@ type Manager struct {
 	closeContainer  func(context.Context, uint64) error // begins to close an open container
 	forgotten       func(node string)                   // called after a node was removed
 
-	running *running
-	damage  *damage
-	missing *missingIndex
-	wishes  *wishes
-	last    atomic.Pointer[assessment] // of the last round
+	running        *running
+	damage         *damage
+	missing        *missingIndex
+	wishes         *wishes
+	lastAssessment atomic.Pointer[assessment] // of the last round
 
 	assessing   ticks.Mutex  // guards resultCache, which only rounds change
 	resultCache *resultCache // nil: the next round assesses all containers
@@ -106,22 +106,22 @@ func newManager(cfg *Config, log zerolog.Logger, view *fleet.View, nodes *fleet.
 	}
 	m.storedBad.rows = map[replicaKey][]uint64{}
 	m.running = &running{
-		cfg:       cfg,
-		log:       log,
-		view:      view,
-		nodes:     nodes,
-		orders:    orders,
-		now:       func() time.Time { return m.now() },
-		damage:    m.damage,
-		missing:   m.missing,
-		ended:     m.RunSoon,
-		tasks:     map[replicaKey]*task{},
-		failures:  map[replicaKey]failure{},
-		partial:   map[heldKey]bool{},
-		verified:  map[heldKey]contentID{},
-		fruitless: map[uint64]bool{},
+		cfg:          cfg,
+		log:          log,
+		view:         view,
+		nodes:        nodes,
+		orders:       orders,
+		now:          func() time.Time { return m.now() },
+		damage:       m.damage,
+		missing:      m.missing,
+		requestRound: m.RunSoon,
+		tasks:        map[replicaKey]*task{},
+		failures:     map[replicaKey]failure{},
+		partial:      map[heldKey]bool{},
+		verified:     map[heldKey]contentID{},
+		fruitless:    map[uint64]bool{},
 	}
-	m.last.Store(&assessment{tally: &tally{ReplicationReport: &ompb.ReplicationReport{}}})
+	m.lastAssessment.Store(&assessment{tally: &tally{ReplicationReport: &ompb.ReplicationReport{}}})
 	return m
 }
 
@@ -143,7 +143,7 @@ func (m *Manager) Run(ctx context.Context, now time.Time, lag time.Duration) err
 func (m *Manager) round(ctx context.Context, now time.Time) error {
 	m.requested.Store(false)
 	m.running.expire(now)
-	errs := []error{m.saveMissing(ctx), m.SaveBadBlocks(ctx), m.arrivals(ctx)}
+	errs := []error{m.saveMissing(ctx), m.SaveBadBlocks(ctx), m.admitFinishedCopies(ctx)}
 	if err := m.wishes.readBuckets(m.catalog); err != nil {
 		return errors.Join(append(errs, err)...)
 	}
@@ -169,10 +169,10 @@ func (m *Manager) round(ctx context.Context, now time.Time) error {
 	if err != nil {
 		return errors.Join(append(errs, err)...)
 	}
-	errs = append(errs, s.carryOut(ctx, p, bal), m.fenceOld(ctx, a.fence), m.forgetOver(ctx, a.over),
-		s.eraseRetired(ctx, a.retired), m.moveStates(ctx, s, a))
+	errs = append(errs, s.carryOut(ctx, p, bal), m.fenceOld(ctx, a.toFence), m.forgetContainers(ctx, a.toForget),
+		s.eraseRetired(ctx, a.retired), m.advanceNodeStates(ctx, s, a))
 	// A container whose buckets have changed may need another scheme, so the next round assesses it again.
-	changed, err := m.wishes.readBucketsOf(m.catalog, a.unread, now, m.cfg.Interval)
+	changed, err := m.wishes.readBucketsOf(m.catalog, a.needBucketLookup, now, m.cfg.Interval)
 	m.assessing.Lock()
 	defer m.assessing.Unlock()
 	for _, id := range changed {
@@ -184,9 +184,9 @@ func (m *Manager) round(ctx context.Context, now time.Time) error {
 
 // remember stores the assessment of a round.
 func (m *Manager) remember(a *assessment) {
-	a.warn(m.log, m.last.Load())
-	a.countDone(m.last.Load())
-	m.last.Store(a)
+	a.warn(m.log, m.lastAssessment.Load())
+	a.countDone(m.lastAssessment.Load())
+	m.lastAssessment.Store(a)
 	m.damage.begin(a.due, routineCheck, nil)
 	m.damage.keepFailedWrites(a)
 }

@@ -173,14 +173,14 @@ func (a *assessment) warn(log zerolog.Logger, last *assessment) {
 
 // Status returns the last round's report, with the current number of orders.
 func (m *Manager) Status() *ompb.ReplicationReport {
-	return m.withOrders(proto.CloneOf(m.last.Load().ReplicationReport))
+	return m.withOrders(proto.CloneOf(m.lastAssessment.Load().ReplicationReport))
 }
 
 // LongestShortage returns the longest time for which any container has been short of replicas or shards, as
 // seen by this leader. It returns 0 if the last round found no such container.
 func (m *Manager) LongestShortage() (longest time.Duration) {
 	now := m.now()
-	for _, since := range m.last.Load().short {
+	for _, since := range m.lastAssessment.Load().short {
 		longest = max(longest, now.Sub(since))
 	}
 	return longest
@@ -189,7 +189,7 @@ func (m *Manager) LongestShortage() (longest time.Duration) {
 // Replaced reports whether a datanode was dead in the last round, and no container with objects had it as a member of
 // the replica set.
 func (m *Manager) Replaced(node string) bool {
-	last := m.last.Load()
+	last := m.lastAssessment.Load()
 	isDeadAndUnneeded := last.dead[node] && last.needed[node] == 0
 	return last.GetLeaderReady() && isDeadAndUnneeded
 }
@@ -200,7 +200,7 @@ func (m *Manager) CompleteStatus() (*ompb.ReplicationReport, error) {
 	if err := m.wishes.readBuckets(m.catalog); err != nil {
 		return nil, err
 	}
-	last := m.last.Load()
+	last := m.lastAssessment.Load()
 	current := m.survey(m.now(), nil)
 	isCurrent := last.LeaderReady && current.sameGoals(last.basis)
 	if isCurrent || !current.ready { // until all datanodes have reported, a new assessment would be no better
@@ -276,10 +276,10 @@ func describeStep(s *planner.Step) *ompb.PlannedStep {
 func (m *Manager) Running() (tasks int, bytes uint64) { return m.running.size() }
 
 // UnhealthyReplicas returns the number of damaged replicas on living datanodes.
-func (m *Manager) UnhealthyReplicas() int { return m.last.Load().unhealthy }
+func (m *Manager) UnhealthyReplicas() int { return m.lastAssessment.Load().unhealthy }
 
 // UnknownContainers returns the number of reported containers that the metadata does not have.
-func (m *Manager) UnknownContainers() int { return m.last.Load().unknown }
+func (m *Manager) UnknownContainers() int { return m.lastAssessment.Load().unknown }
 
 // AddHealth adds the health of containers to a response, and their replicas and shards if wanted.
 func (m *Manager) AddHealth(tx *table.Txn, list []*ompb.ContainerInfo, replicas bool) {

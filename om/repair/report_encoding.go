@@ -24,8 +24,8 @@ type stored struct {
 	degraded, waiting, exposed bool
 }
 
-// addStored counts what a container is waiting for, and its running conversion. It returns the container's size and
-// kind of storage without counting them: countStored does that, and can subtract them again.
+// addStored returns how a container is stored, for countStored to add to the report on encoding. Unfinished work goes
+// into that report at once: a running conversion, a waiting one, and the lack of a spare datanode.
 func (t *tally) addStored(s *survey, c *evaluation.Container, v evaluation.Verdict) (st stored) {
 	r := t.Encoding
 	if c.Goal.Converting {
@@ -107,8 +107,8 @@ func diskBytes(c *evaluation.Container) (sum uint64) {
 	return sum
 }
 
-// exposed reports whether the loss of one machine would destroy a container that should have redundancy, although three
-// replicas would survive that loss. For an encoded container, the same goes for one rack.
+// exposed reports whether a container needlessly depends on one machine, or an encoded one on one rack. The yardstick
+// is what three replicas would survive. In a cluster of one machine, for example, no container is exposed.
 func (s *survey) exposed(c *evaluation.Container) bool {
 	var domains []fleet.FailureDomain
 	for _, member := range c.Members() {

@@ -13,7 +13,7 @@ func TestReplacedWhileFreedBlocksWait(t *testing.T) {
 	c := encoded(t, "abcdef", rs42, 1)
 	lost := c.member(1, 0)
 	lost.power(false)
-	c.until("a dead datanode", func() bool { return c.repl.last.Load().dead[lost.node.Id] })
+	c.until("a dead datanode", func() bool { return c.repl.lastAssessment.Load().dead[lost.node.Id] })
 	if c.repl.Replaced(lost.node.Id) {
 		t.Fatal("the datanode counts as replaced, although objects lack its shard")
 	}

@@ -20,15 +20,15 @@ import (
 // running tracks the orders that datanodes carry out for the Manager, and remembers the results of earlier ones. All
 // methods are safe for concurrent use.
 type running struct {
-	cfg     *Config
-	log     zerolog.Logger
-	view    *fleet.View
-	nodes   *fleet.Registry
-	orders  *fleet.Orders
-	now     func() time.Time
-	damage  *damage
-	missing *missingIndex
-	ended   func() // called after each order that has ended
+	cfg          *Config
+	log          zerolog.Logger
+	view         *fleet.View
+	nodes        *fleet.Registry
+	orders       *fleet.Orders
+	now          func() time.Time
+	damage       *damage
+	missing      *missingIndex
+	requestRound func() // called after each order that has ended
 
 	mu        sync.Mutex
 	tasks     map[replicaKey]*task
@@ -202,7 +202,7 @@ func (r *running) carriedOut(key replicaKey, t *task) {
 	if t.Kind == evaluation.Discard {
 		r.view.ShardGone(key.node, key.container, heldBy(&t.Step).id)
 	}
-	defer r.ended() // requests the next round
+	defer r.requestRound()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.tasks[key] != t {
@@ -221,14 +221,14 @@ func (r *running) carriedOut(key replicaKey, t *task) {
 	}
 	// After a copy, rebuild or repair, its blocks are no longer missing, unless other shards still fail to get them.
 	if t.IsHeavy() {
-		r.missing.note(key.container, t.Locals, r.lostElsewhere(key, t))
+		r.missing.note(key.container, t.Locals, r.stillMissing(key, t))
 	}
 	delete(r.failures, key)
 	if isFullRepair || t.Adds() {
 		delete(r.partial, heldBy(&t.Step)) // the replica or shard is complete now
 	}
 	if t.Adds() {
-		t.done = true // the task stays until Manager.arrivals has recorded the new replica or shard
+		t.done = true // the task stays until Manager.admitFinishedCopies has recorded the new replica or shard
 		return
 	}
 	delete(r.tasks, key)
@@ -237,11 +237,12 @@ func (r *running) carriedOut(key replicaKey, t *task) {
 	}
 }
 
-// lostElsewhere returns the blocks that stay missing although the order t has succeeded. Success normally proves that
-// all blocks can be read. But the repair of a shard that lacked nothing reads no other shard, and its own pieces do not
-// make a block readable. In that case, a block stays missing while the repair of another shard fails because of that
-// block. The caller holds mu.
-func (r *running) lostElsewhere(key replicaKey, t *task) (lost []uint64) {
+// stillMissing returns the blocks that stay missing although the order t has succeeded. The caller holds mu.
+//
+// Success normally proves that all blocks can be read. The exception is the repair of a complete shard, which reads no
+// other shard. For example, only shard 0 has a piece of block 7. Its repair succeeds, but the repairs of the other
+// shards have failed and name block 7 as lost. So block 7 stays missing.
+func (r *running) stillMissing(key replicaKey, t *task) (lost []uint64) {
 	missing := r.missing.of(key.container)
 	hasLacked := r.failures[key].count > 0 || r.partial[heldBy(&t.Step)]
 	isRepairOfShard := t.Kind == evaluation.Repair && t.Encoding != nil
@@ -260,8 +261,8 @@ func (r *running) lostElsewhere(key replicaKey, t *task) (lost []uint64) {
 	})
 }
 
-// failed handles a datanode's report of a failed order. It records which blocks no source had, and gives the task up,
-// unless the task has written a replacement that lacks only such blocks.
+// failed handles a datanode's report of a failed order. It records which blocks no source had. The task is normally
+// given up. But a needed new replica or shard is accepted if it lacks only those blocks.
 func (r *running) failed(key replicaKey, t *task, f *dnpb.OrderFailure) {
 	// This is no warning, because the datanode has logged one.
 	r.log.Info().Uint64("container", key.container).EmbedObject(r.view.Status(t.Node)).
@@ -273,7 +274,7 @@ func (r *running) failed(key replicaKey, t *task, f *dnpb.OrderFailure) {
 		// The damaged replica has good bytes of all blocks, so none is missing. A shard cannot show that by itself.
 		r.missing.forget(key.container)
 	}
-	defer r.ended() // requests the next round
+	defer r.requestRound()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if t.IsHeavy() && t.Locals == nil { // an order for all blocks has failed, so some may be lacking
@@ -391,8 +392,7 @@ func (r *running) expire(now time.Time) {
 			Bool("died", died).Msg("gave up an order")
 		r.giveUp(key, t, now)
 		r.checkAgain(key, t)
-		// This requests the next round, in which another node can take the order.
-		defer r.ended()
+		defer r.requestRound() // in which another node can take the order
 	}
 	maps.DeleteFunc(r.failures, func(_ replicaKey, f failure) bool { return now.Sub(f.until) > failuresKept })
 }

@@ -57,7 +57,7 @@ func TestCheckWithoutAnAnswerIsRepeated(t *testing.T) {
 	repair := planner.Step{Action: evaluation.Action{Kind: evaluation.Repair, Node: "dn1"}, Check: &planner.Check{Urgent: true}}
 	m.running.tasks[replicaKey{1, "dn1"}] = &task{Step: repair, withdraw: func() {}}
 	m.running.expire(time.Now())
-	if k := m.damage.check(1); k == nil || !k.Urgent {
+	if k := m.damage.pendingCheck(1); k == nil || !k.Urgent {
 		t.Errorf("after the order was given up, the check is %+v", k)
 	}
 }

@@ -42,8 +42,8 @@ func TestMaintenanceNeedsAnotherReplicaInService(t *testing.T) {
 		change(&r)
 		c := evaluation.Container{Info: &ompb.ContainerInfo{State: closed}, Factor: 3}
 		c.Replicas = []evaluation.Replica{r}
-		if got := m.holdsBack(c, evaluation.Verdict{}, "leaving"); got != (name != "sound") {
-			t.Errorf("holdsBack returns %v if the replica is %s", got, name)
+		if got := m.delaysMaintenance(c, evaluation.Verdict{}, "leaving"); got != (name != "sound") {
+			t.Errorf("delaysMaintenance returns %v if the replica is %s", got, name)
 		}
 	}
 }

@@ -15,24 +15,24 @@ import (
 // assessment is the result of one pass over all containers. The next assessment carries some of its fields forward.
 type assessment struct {
 	*tally
-	basis       *survey
-	made        time.Time
-	suspect     map[uint64]time.Time  // time since which a container looks wrong
-	short       map[uint64]time.Time  // time since which a container has too few replicas or shards
-	surplus     map[heldKey]time.Time // time since which a replica or shard can be deleted
-	waiting     map[string]int        // containers that keep a node from going into maintenance
-	unconfirmed map[uint64]bool       // replicas may lack acknowledged blocks, see good_copies.go
-	late        map[uint64]bool       // the regular check was due while something else was wrong
-	due         []uint64              // containers whose regular check begins now
-	fence       []uint64              // containers to fence
-	over        []uint64              // containers to forget
-	retired     []uint64              // forgotten containers that a datanode has brought back
-	unread      []uint64              // containers whose buckets have to be looked up
-	work        []planner.Finding
-	checked     map[uint64]bool // containers of work whose replicas or shards are to be compared with om's list
-	forecast    planner.Forecast
-	offers      *planner.Offers // for the balancer
-	unknown     int             // reported containers that the metadata does not have
+	basis            *survey
+	made             time.Time
+	suspect          map[uint64]time.Time  // time since which a container looks wrong
+	short            map[uint64]time.Time  // time since which a container has too few replicas or shards
+	surplus          map[heldKey]time.Time // time since which a replica or shard can be deleted
+	waiting          map[string]int        // containers that keep a node from going into maintenance
+	unconfirmed      map[uint64]bool       // replicas may lack acknowledged blocks, see good_copies.go
+	late             map[uint64]bool       // the regular check was due while something else was wrong
+	due              []uint64              // containers whose regular check begins now
+	toFence          []uint64              // containers to fence
+	toForget         []uint64              // containers to forget
+	retired          []uint64              // forgotten containers that a datanode has brought back
+	needBucketLookup []uint64              // containers whose buckets have to be looked up
+	work             []planner.Finding
+	toCheck          map[uint64]bool // containers of work whose replicas or shards are to be compared with om's list
+	forecast         planner.Forecast
+	offers           *planner.Offers // for the balancer
+	unknown          int             // reported containers that the metadata does not have
 
 	rebuildable int                 // see noteRebuildable
 	backlogs    map[string]*backlog // by the kinds of ompb.Work
@@ -83,7 +83,7 @@ func (s *survey) newAssessment() *assessment {
 		waiting:     map[string]int{},
 		late:        map[uint64]bool{},
 		unconfirmed: map[uint64]bool{},
-		checked:     map[uint64]bool{},
+		toCheck:     map[uint64]bool{},
 		offers:      planner.NewOffers(),
 		backlogs:    map[string]*backlog{},
 	}
@@ -92,7 +92,7 @@ func (s *survey) newAssessment() *assessment {
 // assessor returns a function that adds a container to an assessment, and to a resultCache unless that is nil.
 // withOffers also collects the containers that the balancer may move.
 func (s *survey) assessor(a *assessment, cache *resultCache, withOffers bool) func(*ompb.ContainerInfo, func() bool) {
-	last := s.last.Load()
+	last := s.lastAssessment.Load()
 	copies := s.newCopyCount(s, nil, 1) // no datanode was probed, so only closed replicas can confirm each other
 	return func(info *ompb.ContainerInfo, listed func() bool) {
 		s.uncacheable = false
@@ -103,7 +103,7 @@ func (s *survey) assessor(a *assessment, cache *resultCache, withOffers bool) fu
 		v := evaluation.Evaluate(c)
 		// After a failed write, some replicas may lack blocks. That suspicion lasts until all are closed and agree.
 		writeMayHaveFailed := last.isUnconfirmed(info) || s.damage.hasFailedWrite(info.Id)
-		if writeMayHaveFailed && !agreed(&c) {
+		if writeMayHaveFailed && !membersAreComplete(&c) {
 			a.unconfirmed[info.Id] = true
 			s.uncacheable = true
 		}
@@ -113,24 +113,24 @@ func (s *survey) assessor(a *assessment, cache *resultCache, withOffers bool) fu
 		}
 		a.noteSince(last, info.Id, v, s.at)
 		for _, id := range info.Nodes {
-			if s.datanodes[id].State == ompb.EnteringMaintenance && s.holdsBack(c, v, id) {
+			if s.datanodes[id].State == ompb.EnteringMaintenance && s.delaysMaintenance(c, v, id) {
 				a.waiting[id]++ // the node has to wait for further copies of this container
 			}
 		}
-		if a.checks(s, c, v, last) {
-			a.checked[info.Id] = true // it is to be compared with om's list in this round
+		if a.scheduleCheck(s, c, v, last) {
+			a.toCheck[info.Id] = true // it is to be compared with om's list in this round
 		}
 		isBeingWritten := c.Goal.Converting || c.Arriving+len(c.Rebuilding) > 0
 		isChanging := v.Suspect || isBeingWritten
 		mattersForForecast := isChanging || v.Waits == evaluation.ForDatanodes
-		hasWork := len(v.Actions) > 0 || a.checked[info.Id]
+		hasWork := len(v.Actions) > 0 || a.toCheck[info.Id]
 		if hasWork || mattersForForecast {
 			a.work = append(a.work, planner.Finding{Container: c, Verdict: v})
 		}
 		if withOffers {
 			a.offers.Add(&c, v)
 		}
-		a.noteLookups(s, &c, v)
+		a.noteHousekeeping(s, &c, v)
 		a.noteRebuildable(copies, &c, v)
 		a.noteBacklog(s, &c, v)
 	}
@@ -152,22 +152,22 @@ func (a *assessment) noteSince(last *assessment, container uint64, v evaluation.
 	}
 }
 
-// noteLookups notes a container that is to be fenced or forgotten, or whose buckets have to be looked up.
-func (a *assessment) noteLookups(s *survey, c *evaluation.Container, v evaluation.Verdict) {
+// noteHousekeeping notes a container that is to be fenced or forgotten, or whose buckets have to be looked up.
+func (a *assessment) noteHousekeeping(s *survey, c *evaluation.Container, v evaluation.Verdict) {
 	info := c.Info
-	needsEarlyFence := func() bool { return s.onlyKeepsTheDead(info, v) || s.conversionNeedsFence(c, v) }
+	needsEarlyFence := func() bool { return s.deadMemberAwaitsFence(info, v) || s.conversionNeedsFence(c, v) }
 	needsFence := s.fenceDue(info) || needsEarlyFence()
-	if needsFence && len(a.fence) < maxFenced {
-		a.fence = append(a.fence, info.Id)
+	if needsFence && len(a.toFence) < maxFenced {
+		a.toFence = append(a.toFence, info.Id)
 	}
-	// A container is over if nothing is left of it. The limit for one round is the same as for fences.
-	if len(a.over) < maxFenced && s.isOver(c, v) {
-		a.over = append(a.over, info.Id)
+	// The limit for one round is the same as for fences.
+	if len(a.toForget) < maxFenced && s.isGoneForGood(c, v) {
+		a.toForget = append(a.toForget, info.Id)
 	}
 	followsBuckets := !info.FixedScheme && v.Health != evaluation.Empty
-	bucketsMatter := s.mixed && followsBuckets // mixed: not all buckets want the same scheme
+	bucketsMatter := s.schemesDiffer && followsBuckets
 	if bucketsMatter && s.wishes.expired(info.Id, s.at) {
-		a.unread = append(a.unread, info.Id)
+		a.needBucketLookup = append(a.needBucketLookup, info.Id)
 	}
 }
 
@@ -179,11 +179,11 @@ func since[K comparable](last map[K]time.Time, key K, now time.Time) time.Time {
 	return now
 }
 
-// checks decides whether a container is checked in this round. A check compares its replicas with om's list of
+// scheduleCheck decides whether a container is checked in this round. A check compares its replicas with om's list of
 // blocks. It is urgent if a replica is known to be incomplete, and otherwise routine.
-func (a *assessment) checks(s *survey, c evaluation.Container, v evaluation.Verdict, last *assessment) bool {
+func (a *assessment) scheduleCheck(s *survey, c evaluation.Container, v evaluation.Verdict, last *assessment) bool {
 	id := c.Info.Id
-	pending := s.damage.check(id)
+	pending := s.damage.pendingCheck(id)
 	readsBackup := pending != nil && pending.Backup != nil
 	isLost := c.Incomplete && v.Health == evaluation.Missing
 	// The check of a lost container fetches its blocks from the backup. It must not wait for the state CLOSED.
@@ -206,17 +206,17 @@ func (a *assessment) scheduleRoutineCheck(s *survey, c evaluation.Container, v e
 	id := c.Info.Id
 	// The start of the interval follows from the id. That spreads the work, and a new leader keeps the schedule.
 	isNewInterval := func(interval time.Duration) bool {
-		return !last.made.IsZero() && begins(id, last.made, a.made, interval)
+		return !last.made.IsZero() && intervalBegins(id, last.made, a.made, interval)
 	}
 	due := last.late[id] || isNewInterval(s.cfg.CheckInterval)
 	// A container with lost blocks is checked more often, because their objects may have been deleted since.
-	if c.Lacks {
+	if c.HasLostBlocks {
 		due = due || isNewInterval(s.lostBlocksInterval())
 	}
 	// A check normally waits for the repairs. But that wait could be endless: without a spare datanode, only a
 	// conversion can restore the redundancy; the conversion waits while blocks are lost; and it takes a check to find
 	// that those blocks are no longer needed.
-	lossDelaysConversion := c.Lacks && v.Waits == evaluation.ForRepair
+	lossDelaysConversion := c.HasLostBlocks && v.Waits == evaluation.ForRepair
 	isStuck := lossDelaysConversion && s.cluster.LacksSpare(&c, v)
 	needsRepair := v.Health != evaluation.Healthy || len(v.Actions) > 0
 	if needsRepair && !isStuck {
@@ -228,11 +228,11 @@ func (a *assessment) scheduleRoutineCheck(s *survey, c evaluation.Container, v e
 	if due {
 		a.due = append(a.due, id)
 	}
-	return due || s.damage.check(id) != nil
+	return due || s.damage.pendingCheck(id) != nil
 }
 
-// begins reports whether a new interval of a container begins between two times.
-func begins(container uint64, from, to time.Time, interval time.Duration) bool {
+// intervalBegins reports whether a new interval of a container begins between two times.
+func intervalBegins(container uint64, from, to time.Time, interval time.Duration) bool {
 	return nextInterval(container, from, interval) != nextInterval(container, to, interval)
 }
 

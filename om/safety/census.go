@@ -119,8 +119,8 @@ func newIndex(c *Census) *index {
 	return x
 }
 
-// holders returns the positions of the servers whose copies are in the condition least or better.
-func (x *index) holders(g Group, least Condition) []int {
+// holdersAtLeast returns the positions of the servers whose copies are in the condition least or better.
+func (x *index) holdersAtLeast(g Group, least Condition) []int {
 	return holdersOf(g, least, func(id string) (int, Condition, bool) {
 		if i, known := x.positions[id]; known {
 			return i, x.Servers[i].Condition, true

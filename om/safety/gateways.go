@@ -90,7 +90,7 @@ func (g *Gateways) Await(ctx context.Context, listening time.Time) []Server {
 	ctx, cancel := context.WithTimeout(ctx, announcementWait)
 	defer cancel()
 	for asked := time.Now(); ; {
-		servers, mayAnnounce := g.since(asked)
+		servers, mayAnnounce := g.asServers(asked)
 		// The wait ends early if every gateway that was running has announced itself, unless this leader is so new that
 		// it may not know them all.
 		complete := !mayAnnounce && time.Since(listening) > announcementWait
@@ -100,9 +100,9 @@ func (g *Gateways) Await(ctx context.Context, listening time.Time) []Server {
 	}
 }
 
-// since describes all known gateways. One that has announced itself after the time asked is Good. One that did so
+// asServers describes all known gateways. One that has announced itself after the time asked is Good. One that did so
 // shortly before is Unconfirmed, and any other is Gone. mayAnnounce reports whether one is Unconfirmed.
-func (g *Gateways) since(asked time.Time) (servers []Server, mayAnnounce bool) {
+func (g *Gateways) asServers(asked time.Time) (servers []Server, mayAnnounce bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(g.byID)) {
@@ -176,8 +176,8 @@ func (c *Census) keepOneWithout(gateways []Server, hasProblem func(*ompb.Announc
 	}
 }
 
-// decryptionServices returns a service for each key with which one running gateway encrypts, and which another lacks.
-// Each service needs one gateway that has the key, so that the last of them is not allowed to stop.
+// decryptionServices keeps the last gateway with an encryption key from being stopped. It returns a service for each
+// key in use, and that service needs one gateway with the key. Keys that all running gateways have are left out.
 func decryptionServices(gateways []Server) (services []Service) {
 	running := slices.DeleteFunc(slices.Clone(gateways), func(s Server) bool { return s.Condition == Gone })
 	inUse := map[string]bool{}
@@ -202,9 +202,9 @@ func decryptionServices(gateways []Server) (services []Service) {
 	return services
 }
 
-// gatewaysToTry returns the running gateways that would stop and those that would remain. It returns nothing if their
-// announcements prove that the remaining ones have every encryption key, which is never the case with Vault. Otherwise
-// the keys have to be tried out on these gateways. stopped has positions in c.Servers.
+// gatewaysToTry returns the gateways on which the encryption keys must be tried out before a stop. The trial shows
+// whether a key would be lost. It is needed if a stopping gateway uses Vault, or announces a key that no remaining one
+// announces. Otherwise both lists are nil. stopped has positions in c.Servers.
 func (c *Census) gatewaysToTry(stopped []int) (stopping, remaining []string) {
 	var leavingKeys, remainingKeys []string
 	vault := false

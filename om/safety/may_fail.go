@@ -18,15 +18,15 @@ func (c *Census) MayFail() *ompb.Safety {
 	s.Store = lower(s.Metadata, s.Data)
 	s.Unknown = !proto.Equal(s.Data, x.tolerance(c.Data, Unconfirmed)) ||
 		!proto.Equal(s.Metadata, x.tolerance(metadata, Unconfirmed))
-	s.ShortMetadata = len(x.holders(c.Metadata, Good)) < c.Metadata.Wanted
+	s.ShortMetadata = len(x.holdersAtLeast(c.Metadata, Good)) < c.Metadata.Wanted
 	// holders counts the copies in the given condition or a better one: Damaged < Unconfirmed < Good. Need is the
 	// number of copies that a read needs, and Wanted is full redundancy.
 	for _, g := range c.Data {
 		switch {
-		case len(x.holders(g, Good)) >= g.Wanted: // the container is complete
-		case len(x.holders(g, Damaged)) < g.Need:
+		case len(x.holdersAtLeast(g, Good)) >= g.Wanted: // the container is complete
+		case len(x.holdersAtLeast(g, Damaged)) < g.Need:
 			s.UnreadableContainers++
-		case len(x.holders(g, Unconfirmed)) < g.Wanted:
+		case len(x.holdersAtLeast(g, Unconfirmed)) < g.Wanted:
 			s.ShortContainers++
 		default:
 			s.UnconfirmedContainers++
@@ -41,7 +41,7 @@ func (c *Census) MayFail() *ompb.Safety {
 // least or better. It returns nil if there are no groups.
 func (x *index) tolerance(groups []Group, least Condition) (t *ompb.Tolerance) {
 	for _, g := range groups {
-		holders := x.holders(g, least)
+		holders := x.holdersAtLeast(g, least)
 		t = lower(&ompb.Tolerance{Disks: x.disks.mayFail(holders, g.Need),
 			Machines: x.machines.mayFail(holders, g.Need), Racks: x.racks.mayFail(holders, g.Need)}, t)
 	}
@@ -118,11 +118,11 @@ func (x *index) uploadsDependOnOne(d domains) bool {
 // weakness says why the failure of one disk can destroy one of the groups. subject is the start of the sentence,
 // including its verb.
 func (x *index) weakness(subject string, groups []Group) string {
-	withoutSpare := func(g Group) bool { return len(x.holders(g, Good)) <= g.Need }
+	withoutSpare := func(g Group) bool { return len(x.holdersAtLeast(g, Good)) <= g.Need }
 	switch i := slices.IndexFunc(groups, withoutSpare); {
 	case i < 0: // every group has a spare copy, so the copies must share a disk
 		return subject + " several copies on one disk"
-	case len(x.holders(groups[i], Good)) < groups[i].Need:
+	case len(x.holdersAtLeast(groups[i], Good)) < groups[i].Need:
 		return subject + " too few copies that are known to be good"
 	case groups[i].Need == 1:
 		return subject + " only one copy"

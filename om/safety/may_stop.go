@@ -64,7 +64,7 @@ func (x *index) objections(stopped []int) (reasons []string) {
 	})
 	containers := 0
 	for _, g := range x.Data {
-		mayLoseLastCopy := stopsSilentNode && len(x.holders(g, Good)) < g.Need
+		mayLoseLastCopy := stopsSilentNode && len(x.holdersAtLeast(g, Good)) < g.Need
 		if x.dependsOn(g, stopped) || mayLoseLastCopy {
 			containers++
 		}
@@ -99,7 +99,7 @@ func (x *index) outages(stopped []int) (reasons []string) {
 func (x *index) leavesOneMachine(s Service, stopped []int) bool {
 	loses := false
 	machines := map[string]bool{}
-	for _, i := range x.holders(s.Group, Good) {
+	for _, i := range x.holdersAtLeast(s.Group, Good) {
 		if slices.Contains(stopped, i) {
 			loses = true
 		} else {
@@ -113,7 +113,7 @@ func (x *index) leavesOneMachine(s Service, stopped []int) bool {
 // allocator (leastNodes): a write makes do with fewer replicas if datanodes have failed, but not if they are full.
 func (x *index) needWithout(s Service, stopped []int) int {
 	working := x.remaining(s.Group, stopped)
-	for _, full := range x.holders(Group{Copies: s.Full}, Gone) { // Gone or better: in any condition
+	for _, full := range x.holdersAtLeast(Group{Copies: s.Full}, Gone) { // Gone or better: in any condition
 		if !slices.Contains(stopped, full) {
 			working++
 		}
@@ -124,10 +124,10 @@ func (x *index) needWithout(s Service, stopped []int) int {
 // dependsOn reports whether one of the servers has a copy, however bad, and the others have too few good ones.
 func (x *index) dependsOn(g Group, servers []int) bool {
 	return x.remaining(g, servers) < g.Need &&
-		slices.ContainsFunc(x.holders(g, Gone), func(i int) bool { return slices.Contains(servers, i) })
+		slices.ContainsFunc(x.holdersAtLeast(g, Gone), func(i int) bool { return slices.Contains(servers, i) })
 }
 
 // remaining returns the number of good copies that are not on these servers.
 func (x *index) remaining(g Group, stopped []int) int {
-	return len(slices.DeleteFunc(x.holders(g, Good), func(i int) bool { return slices.Contains(stopped, i) }))
+	return len(slices.DeleteFunc(x.holdersAtLeast(g, Good), func(i int) bool { return slices.Contains(stopped, i) }))
 }

@@ -73,8 +73,8 @@ func (x *index) named(name string) []int {
 	})
 }
 
-// onDisk returns the servers that have a directory below the folder that name gives, and all servers that share a file
-// system with such a directory. name is "/path", or "NAME:/path" for only one server or machine.
+// onDisk returns the servers that use a disk. name is a folder: "/mnt/a" on all machines, or "host1:/mnt/a" on one.
+// A server uses the disk if it has a directory below that folder, or on the same file system as such a directory.
 func (x *index) onDisk(name string) (servers []int) {
 	candidates := x.where(func(Server) bool { return true })
 	folder := name

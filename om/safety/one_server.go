@@ -18,8 +18,7 @@ type MemberDisk struct {
 }
 
 // UseDisks changes the census of a single om and its datanodes into that of a store on several disks. Each
-// disk takes the condition of its datanode, which has just checked the disk. 1) / 2 => + 1) / 2 // half of them,
-// rounded up
+// disk takes the condition of its datanode, which has just checked the disk.
 func (c *Census) UseDisks(set DiskSet) {
 	// The only om is needed for requests, but the copies of the metadata are the journals on the disks.
 	server := Service{Group: c.Metadata, Outage: "This store has only one server."}
@@ -41,7 +40,7 @@ func (c *Census) UseDisks(set DiskSet) {
 		}
 		c.Metadata.Copies = append(c.Metadata.Copies, own)
 	}
-	voters.Need = (len(voters.Copies) + 1) / 2
+	voters.Need = (len(voters.Copies) + 1) / 2 // half of them, rounded up
 	c.Services = append(c.Services, server, voters)
 }
 

@@ -171,7 +171,7 @@ func TestGatewaysThatAreNeeded(t *testing.T) {
 	mayStop := func(name string, more ...Server) bool {
 		c := threeMachines()
 		c.Servers = append(c.Servers, more...)
-		gateways, _ := g.since(time.Time{})
+		gateways, _ := g.asServers(time.Time{})
 		c.AddGateways(gateways)
 		answer, err := c.MayStop([]string{name})
 		return err == nil && answer.Ok
@@ -200,7 +200,7 @@ func TestLastGatewayThatCanUseAKeyIsNeeded(t *testing.T) {
 	g.Announce(&ompb.AnnounceGateway{Name: "a:1", FailingKeys: []string{"lost"}})
 	g.Announce(&ompb.AnnounceGateway{Name: "b:1", FailingKeys: []string{"lost", "main"}})
 	c := threeMachines()
-	gateways, _ := g.since(time.Time{})
+	gateways, _ := g.asServers(time.Time{})
 	c.AddGateways(gateways)
 	for name, want := range map[string]bool{"a:1": false, "b:1": true} {
 		if answer, err := c.MayStop([]string{name}); err != nil || answer.Ok != want {
@@ -213,7 +213,7 @@ func TestGatewaysWithTheSamePortOnOneHostAreToldApart(t *testing.T) {
 	var g Gateways
 	g.Announce(&ompb.AnnounceGateway{Name: "a:1", Ip: "10.0.0.1"})
 	g.Announce(&ompb.AnnounceGateway{Name: "a:1", Ip: "10.0.0.2"})
-	if gateways, _ := g.since(time.Time{}); len(gateways) != 2 {
+	if gateways, _ := g.asServers(time.Time{}); len(gateways) != 2 {
 		t.Errorf("the gateways are %v", gateways)
 	}
 }

@@ -22,7 +22,7 @@ func (f *Facts) working() (nodes []fleet.Status) {
 
 // shouldWork reports whether a datanode is in service, and works according to its heartbeats.
 func (f *Facts) shouldWork(n fleet.Status) bool {
-	return isUp(n) && !f.OutOf[n.ID]
+	return isUp(n) && !f.OutOfService[n.ID]
 }
 
 // isUp reports whether a datanode sends heartbeats, and has a disk that works.
@@ -61,7 +61,9 @@ func silentDatanodes(f *Facts) *ompb.Problem {
 }
 
 // isDown reports whether a datanode is in service, but sends no heartbeats.
-func (f *Facts) isDown(n fleet.Status) bool { return n.Health != fleet.Healthy && !f.OutOf[n.ID] }
+func (f *Facts) isDown(n fleet.Status) bool {
+	return n.Health != fleet.Healthy && !f.OutOfService[n.ID]
+}
 
 func (f *Facts) lastHeartbeat(n fleet.Status) string {
 	if n.Seen.IsZero() {

@@ -53,7 +53,7 @@ func unreadableContainers(f *Facts) *ompb.Problem {
 		return nil
 	}
 	found := problems.Found{Kind: problems.ContainersUnreadable, First: f.bringBack()}
-	if f.Judged { // enough datanodes have reported for the replication manager's counts
+	if f.EnoughReported { // enough datanodes have reported for the replication manager's counts
 		found.Count = f.Containers[string(evaluation.Missing)] + f.Containers[string(evaluation.Unhealthy)]
 	}
 	// The replication manager counts a loss only once the datanodes are dead. The census (f.Safety) sees it sooner.
@@ -73,8 +73,8 @@ func massChanges(f *Facts) *ompb.Problem {
 	return problems.MassChange.Of(f.MassChanges...)
 }
 
-// writable reports why uploads fail, wait, or get too few copies.
-func writable(f *Facts) *ompb.Problem {
+// uploadProblem reports why uploads fail, wait, or get too few copies.
+func uploadProblem(f *Facts) *ompb.Problem {
 	var usable, full int
 	var fullDisks []string
 	for _, n := range f.working() {
@@ -134,7 +134,7 @@ func workingDisks(n fleet.Status) (disks []string) {
 // shardsWithoutSpare reports the containers whose repair or conversion waits for a datanode with free space.
 func shardsWithoutSpare(f *Facts) *ompb.Problem {
 	n := f.Encoding.GetWithoutSpare() + f.Encoding.GetWaitingFor()[string(evaluation.ForDatanodes)]
-	if !f.Judged || n == 0 {
+	if !f.EnoughReported || n == 0 {
 		return nil
 	}
 	found := f.found(problems.NoSpareDisk)
@@ -155,7 +155,7 @@ func exposedShards(f *Facts) *ompb.Problem {
 		// for a good status before the next step expects all the redundancy that the machines allow.
 		n = max(n, f.Containers[string(evaluation.MisReplicated)])
 	}
-	if !f.Judged || n == 0 { // Judged: enough datanodes have reported
+	if !f.EnoughReported || n == 0 {
 		return nil
 	}
 	e := f.Encoding

@@ -90,7 +90,7 @@ func metadataCopies(f *Facts) *ompb.Problem {
 	outdated := 0
 	tooSmall := 0
 	for _, n := range f.Datanodes {
-		if n.Health == fleet.Dead || f.OutOf[n.ID] {
+		if n.Health == fleet.Dead || f.OutOfService[n.ID] {
 			continue
 		}
 		alive++

@@ -18,7 +18,7 @@ func OutOfService(f *Facts) []*ompb.Note {
 			continue
 		case f.Left[n.ID] && !f.DisksNamed: // a server with several disks lists its removed disks itself
 			decommissioned = append(decommissioned, n)
-		case f.OutOf[n.ID] && !f.Leaving[n.ID]: // out of service, but expected back
+		case f.OutOfService[n.ID] && !f.Leaving[n.ID]: // out of service, but expected back
 			inMaintenance = append(inMaintenance, n)
 		}
 	}

@@ -20,7 +20,8 @@ const soonFull = 14 * 24 * time.Hour
 
 // diskSpace returns the size and the free space of the disks that are in service. A replaced disk is not.
 func (f *Facts) diskSpace() (capacity, free uint64) {
-	return fleet.Space(slices.DeleteFunc(slices.Clone(f.Datanodes), func(n fleet.Status) bool { return f.OutOf[n.ID] }))
+	isOutOfService := func(n fleet.Status) bool { return f.OutOfService[n.ID] }
+	return fleet.Space(slices.DeleteFunc(slices.Clone(f.Datanodes), isOutOfService))
 }
 
 // fullAt returns when uploads will fail at the present rate, in Unix nanoseconds; 0: not within ten years.

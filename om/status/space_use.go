@@ -73,8 +73,9 @@ type remedy struct {
 	action string
 }
 
-// remedies returns the kinds of used space that are worth freeing, the largest first. Each action continues a sentence
-// such as "Unfinished uploads take 5 GiB". With nameBuckets, it names the bucket that has the most.
+// remedies returns the kinds of used space that are worth freeing, the largest first. Each has a piece of advice, which
+// begins with punctuation: it is appended to a text such as "Unfinished uploads take 5 GiB". With nameBuckets, the
+// advice names the bucket that has the most of that kind.
 func (s Space) remedies(deletionsStopped, nameBuckets bool) []remedy {
 	use := s.use()
 	whereUploads := ""
@@ -144,7 +145,7 @@ func (f *Facts) withRemedies(found problems.Found) *ompb.Problem {
 // moreDisks says how many disks a small store must add. Each of the first three disks of a server gets a copy of
 // every object.
 func (f *Facts) moreDisks() string {
-	inService := slices.DeleteFunc(slices.Clone(f.Datanodes), func(n fleet.Status) bool { return f.OutOf[n.ID] })
+	inService := slices.DeleteFunc(slices.Clone(f.Datanodes), func(n fleet.Status) bool { return f.OutOfService[n.ID] })
 	switch {
 	case len(inService) == 1:
 		return "Enlarge the one disk, or add three or more disks: fewer may only get further copies."

@@ -18,7 +18,7 @@ var now = time.Date(2026, 12, 21, 12, 0, 0, 0, time.UTC)
 
 // healthy returns the facts of a cluster without problems.
 func healthy() *Facts {
-	f := &Facts{Now: now, OutOf: map[string]bool{}, Replicas: 3, Least: 2, MinFree: 5 << 30, Containers: map[string]uint64{}, Judged: true, Backups: 3}
+	f := &Facts{Now: now, OutOfService: map[string]bool{}, Replicas: 3, Least: 2, MinFree: 5 << 30, Containers: map[string]uint64{}, EnoughReported: true, Backups: 3}
 	for _, id := range []string{"1", "2", "3", "4"} {
 		f.Datanodes = append(f.Datanodes, fleet.Status{
 			ID: id, Node: &commonpb.Node{Id: id, Host: "dn" + id}, Health: fleet.Healthy, Seen: now, Capacity: 100 << 30, Remaining: 60 << 30, Used: 40 << 30,
@@ -63,7 +63,7 @@ func TestAdviceForDisksThatAreTooSmallForBackups(t *testing.T) {
 
 func TestReplacedDiskIsNotCounted(t *testing.T) {
 	f := healthy()
-	f.OutOf["1"] = true
+	f.OutOfService["1"] = true
 	if s := Assess(f); s.CapacityBytes != 300<<30 || s.FreeBytes != 180<<30 {
 		t.Errorf("%d of %d bytes are free, want those of three disks", s.FreeBytes, s.CapacityBytes)
 	}
@@ -121,21 +121,21 @@ func TestAssess(t *testing.T) {
 		"fine":              {func(*Facts) {}, "", "", false},
 		"one datanode down": {func(f *Facts) { f.Datanodes[0].Health = fleet.Dead }, "1 datanode down", "dn1 (1)", false},
 		"replaced datanode": {func(f *Facts) { f.Datanodes[0].Health, f.Datanodes[0].Seen = fleet.Stale, time.Time{} }, "1 datanode down", "dn1 (1) with /d1, no heartbeat since the metadata server started", false},
-		"decommissioned":    {func(f *Facts) { f.Datanodes[0].Health, f.OutOf["1"] = fleet.Dead, true }, "", "", false},
+		"decommissioned":    {func(f *Facts) { f.Datanodes[0].Health, f.OutOfService["1"] = fleet.Dead, true }, "", "", false},
 		"failed disk":       {func(f *Facts) { f.Datanodes[1].Disks = []*dnpb.Disk{{Path: "/d1", Failed: true, Reason: "I/O error"}} }, "1 disk failed", "/d1 on dn2: I/O error", false},
 		"too few copies":    {func(f *Facts) { f.Safety = &ompb.Safety{ShortContainers: 7} }, "7 containers with too few copies", "", false},
 		"silent datanode":   {func(f *Facts) { f.Safety = &ompb.Safety{Unknown: true, Silent: []string{"dn1"}} }, "may have too few copies", "dn1", false},
 		"silent and empty":  {func(f *Facts) { f.Silent = map[string]bool{"1": true} }, "1 datanode not answering", "dn1 (1)", false},
 		"replaced disk": {func(f *Facts) {
-			f.Datanodes[0].Health, f.Datanodes[0].Disks[0].Failed, f.OutOf["1"] = fleet.Dead, true, true
-			f.Leaving = f.OutOf
+			f.Datanodes[0].Health, f.Datanodes[0].Disks[0].Failed, f.OutOfService["1"] = fleet.Dead, true, true
+			f.Leaving = f.OutOfService
 		}, "", "", false},
 		"failed disk in maintenance": {func(f *Facts) {
-			f.Datanodes[0].Health, f.Datanodes[0].Disks[0].Failed, f.OutOf["1"] = fleet.Dead, true, true
+			f.Datanodes[0].Health, f.Datanodes[0].Disks[0].Failed, f.OutOfService["1"] = fleet.Dead, true, true
 		}, "1 disk failed", "", false},
-		"silent in maintenance":           {func(f *Facts) { f.Silent, f.OutOf["1"] = map[string]bool{"1": true}, true }, "", "", false},
+		"silent in maintenance":           {func(f *Facts) { f.Silent, f.OutOfService["1"] = map[string]bool{"1": true}, true }, "", "", false},
 		"failed write":                    {func(f *Facts) { f.Safety = &ompb.Safety{UnconfirmedContainers: 2} }, "may have too few copies", "", false},
-		"all holders are away":            {func(f *Facts) { f.Safety, f.Judged = &ompb.Safety{UnreadableContainers: 2}, false }, "2 containers without a good copy in reach", "", true},
+		"all holders are away":            {func(f *Facts) { f.Safety, f.EnoughReported = &ompb.Safety{UnreadableContainers: 2}, false }, "2 containers without a good copy in reach", "", true},
 		"an om without a vote":            {func(f *Facts) { f.Safety = &ompb.Safety{ShortMetadata: true} }, "has not caught up", "", false},
 		"lost container":                  {func(f *Facts) { f.Containers[string(evaluation.Missing)] = 1 }, "1 container without a good copy", "", true},
 		"unreadable object":               {func(f *Facts) { f.Missing = []string{"vol/photos/cat.jpg"} }, "1 object cannot be read", "vol/photos/cat.jpg", true},
@@ -183,7 +183,7 @@ func TestAssess(t *testing.T) {
 			f.Datanodes[0].Disks[0].Failed, f.OMs[1].Reachable, f.DisksNamed = true, false, true
 			f.Reported = []*ompb.Problem{{Severity: ompb.Problem_WARNING, Kind: "disks-lost", Title: "1 disk lost", Meaning: "m", Action: "a", Items: []string{"/disk2"}}}
 		}, "1 disk lost", "/disk2", false},
-		"space for two copies": {func(f *Facts) { f.OutOf["1"], f.OutOf["2"] = true, true }, "New objects get too few copies", "", false},
+		"space for two copies": {func(f *Facts) { f.OutOfService["1"], f.OutOfService["2"] = true, true }, "New objects get too few copies", "", false},
 		"nowhere to write": {func(f *Facts) {
 			for i := range f.Datanodes {
 				f.Datanodes[i].Remaining, f.Datanodes[i].Capacity = 7<<20, 35<<20
@@ -425,7 +425,7 @@ func TestRunningDatanodesOutOfServiceAreNoted(t *testing.T) {
 	if notes := OutOfService(f); len(notes) > 0 {
 		t.Errorf("all are in service: %v", notes)
 	}
-	f.OutOf = map[string]bool{"1": true, "2": true, "3": true, "4": true}
+	f.OutOfService = map[string]bool{"1": true, "2": true, "3": true, "4": true}
 	f.Leaving = map[string]bool{"1": true, "2": true, "3": true}
 	f.Left = map[string]bool{"1": true, "2": true}
 	f.Datanodes[0].Health = fleet.Dead

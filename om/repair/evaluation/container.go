@@ -8,12 +8,12 @@ import (
 
 // Node is a datanode as om knows it now.
 type Node struct {
-	ID     string
-	Domain fleet.FailureDomain
-	Health fleet.Health
-	State  ompb.NodeState
-	Free   uint64 // bytes
-	Known  bool   // the node has reported all its containers to this om
+	ID          string
+	Domain      fleet.FailureDomain
+	Health      fleet.Health
+	State       ompb.NodeState
+	Free        uint64 // bytes
+	HasReported bool   // the node has reported all its containers to this om
 }
 
 // Replica describes a node that is a member of the container's replica set or reports a copy of the container.
@@ -43,7 +43,7 @@ type Container struct {
 	// MaintenanceMinimum replicas must be elsewhere while nodes are in maintenance.
 	MaintenanceMinimum int
 	Checking           bool // its replicas are about to be compared with om's list
-	Lacks              bool // om lists blocks that are in no replica, or in too few shards
+	HasLostBlocks      bool // om lists blocks that are in no replica, or in too few shards
 	Fruitless          bool // a rebuild or a conversion has found no block that can be read
 
 	// Shards lists the members of an encoded container, in order. For such a container, Replicas holds no members.
@@ -61,7 +61,7 @@ func (c *Container) OnlyListedBlocksCount() bool { return c.Info.Fenced || c.Fru
 
 // AllMayLackBlocks reports whether all members of the replica set may lack the same blocks, so that equal contents
 // prove nothing. That is so if one member is Partial, and none has been verified against om's list. If the container is
-// known to have lost blocks (Lacks), that explains the partial member, and the result is false.
+// known to have lost blocks, that explains the partial member, and the result is false.
 func (c *Container) AllMayLackBlocks() bool {
 	partial := false
 	for _, r := range c.Members() {
@@ -70,7 +70,7 @@ func (c *Container) AllMayLackBlocks() bool {
 		}
 		partial = partial || r.Partial
 	}
-	return partial && !c.Lacks
+	return partial && !c.HasLostBlocks
 }
 
 // DomainsWithout returns the failure domains of all members of the replica set but the dead ones and the given node.

@@ -82,9 +82,9 @@ func (c *Container) Begun(s ompb.Scheme) bool {
 // so it is never converted.
 func (j *evaluator) needsConversion() bool { return !j.Info.Preserved && j.Goal.Scheme != j.Scheme() }
 
-// convert adds the actions that bring a container to its goal and that remove the leftovers of earlier conversions and
-// moves. It runs after the health and the repairs have been decided. It also sets Wanted, and in Waits what the
-// conversion waits for.
+// convert adds the next actions of a container's conversion to another scheme. A conversion takes several rounds: it
+// writes the new copies, switches to them, and deletes the old ones. convert also sets Wanted, and in Waits what the
+// conversion waits for. It runs after the health and the repairs have been decided.
 func (j *evaluator) convert() {
 	j.Wanted = j.Scheme()
 	if j.needsConversion() {
@@ -109,7 +109,7 @@ func (j *evaluator) convert() {
 	if j.Goal.Unknown && j.Health != Empty {
 		return // what looks like a leftover may be of the wanted scheme
 	}
-	j.removeOld()
+	j.deleteLeftovers()
 	if j.Health == Empty {
 		return
 	}
@@ -157,7 +157,7 @@ func (j *evaluator) hasTargets() bool { return j.Goal.Fits || j.Begun(j.Wanted) 
 // convertible reports whether the container is fit to be the source of a conversion. fenced says whether to judge it as
 // fenced, so that no further block can be committed.
 func (j *evaluator) convertible(fenced bool) bool {
-	if j.Lacks { // some blocks are missing
+	if j.HasLostBlocks {
 		return false
 	}
 	if j.Info.InBackup() {
@@ -216,9 +216,8 @@ func (sh Shard) Done() bool {
 	return isIntact && isFinished
 }
 
-// strayNodes looks for the shards of the encoding e among the strays, which are reported shards that the metadata does
-// not name. nodes[i] is a node whose shard i is accepted, or "" if there is none. No node appears twice. found is the
-// number of entries that are not "".
+// strayNodes finds a different node for each shard of the encoding e, among the accepted strays. A stray is a reported
+// shard that the metadata does not name. For example, ["a", "", "c"] and 2 mean that no node was found for shard 1.
 func (j *evaluator) strayNodes(e *commonpb.Encoding, accept func(Shard) bool) (nodes []string, found int) {
 	nodes = make([]string, ompb.SchemeOf(e).Shards())
 	for _, wantDone := range []bool{true, false} { // finished shards are preferred
@@ -267,15 +266,15 @@ func (j *evaluator) switchAfterConversion() (_ Action, found bool) {
 	return Action{Kind: Switch, Encoding: encoding, Nodes: nodes}, finished == len(nodes)
 }
 
-// switchToReadable returns the Switch to shards of another scheme, or to old replicas, if they can be read and the
-// container's members cannot.
+// switchToReadable rescues a container whose replica set has lost data. A conversion may have left readable shards of
+// another scheme, or old replicas. It returns the Switch that makes those the replica set.
 func (j *evaluator) switchToReadable() (_ Action, found bool) {
 	isUnreadable := j.Health == Missing || j.Health == Unhealthy
-	replicasLackBlocks := j.Info.Encoding == nil && j.Lacks
+	replicasLackBlocks := j.Info.Encoding == nil && j.HasLostBlocks
 	if !isUnreadable && !replicasLackBlocks {
 		return Action{}, false
 	}
-	lacksOnlySomeBlocks := j.Lacks && j.Health != Missing
+	lacksOnlySomeBlocks := j.HasLostBlocks && j.Health != Missing
 	// Each sound stray of another encoding is a lead: are there enough shards of that encoding to read the container?
 	for _, sh := range j.Strays {
 		if sh.of(j.Info.Encoding) || !sh.Sound() {
@@ -319,9 +318,9 @@ func (j *evaluator) oldReplicas() (nodes []string) {
 	return nodes
 }
 
-// removeOld deletes stray shards, and the replicas of an encoded container, unless a conversion needs them. Both are
-// leftovers of moves and conversions. They stay until the members of the replica set certainly have all blocks.
-func (j *evaluator) removeOld() {
+// deleteLeftovers deletes stray shards, and the replicas of an encoded container, unless a conversion needs them. Both
+// are leftovers of moves and conversions. They stay until the members of the replica set certainly have all blocks.
+func (j *evaluator) deleteLeftovers() {
 	if j.Info.Preserved || !j.isProvenComplete() {
 		return
 	}
@@ -338,7 +337,7 @@ func (j *evaluator) removeOld() {
 			j.do(Action{Kind: Discard, Node: sh.Node.ID, Shard: sh.Number, Encoding: sh.Encoding})
 		}
 	}
-	// Now the replicas outside the replica set. If the container is not encoded, removeSurplus deals with them.
+	// Now the replicas outside the replica set. If the container is not encoded, deleteNonMembers deals with them.
 	convertsToReplicas := converts && j.Wanted.Shards() == 0
 	if j.Info.Encoding == nil || convertsToReplicas {
 		return

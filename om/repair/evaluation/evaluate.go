@@ -41,7 +41,7 @@ func (r Replica) condition() condition {
 	switch {
 	case r.Node.Health == fleet.Dead:
 		return dead
-	case r.Report == nil && r.Node.Known: // the node has reported all its containers, and this one was not among them
+	case r.Report == nil && r.Node.HasReported: // this container was not in its full report
 		return lacking
 	case r.Report == nil:
 		return unsure
@@ -259,7 +259,7 @@ func (j *evaluator) evaluateEmpty() {
 		kept++
 	}
 	if j.Info.Fenced { // until then, a replica outside the replica set may have a block that is yet to be committed
-		j.removeSurplus()
+		j.deleteNonMembers()
 	}
 }
 

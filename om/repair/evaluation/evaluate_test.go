@@ -16,7 +16,7 @@ import (
 // entering extra spoilt busy quasi rack=r free=9 blocks=0.
 func parse(t *testing.T, s string) Replica {
 	words := strings.Fields(s)
-	r := Replica{Member: true, Node: Node{ID: words[0], State: ompb.InService, Health: fleet.Healthy, Known: true, Free: 100}}
+	r := Replica{Member: true, Node: Node{ID: words[0], State: ompb.InService, Health: fleet.Healthy, HasReported: true, Free: 100}}
 	report := &dnpb.ContainerReport{Id: 1, Blocks: 5, Content: 1, State: dnpb.ContainerState_CLOSED}
 	r.Report = report
 	for _, w := range words[1:] {
@@ -41,7 +41,7 @@ func parse(t *testing.T, s string) Replica {
 		case "lacking":
 			r.Report = nil
 		case "unknown":
-			r.Report, r.Node.Known = nil, false
+			r.Report, r.Node.HasReported = nil, false
 		case "decommissioning":
 			r.Node.State = ompb.Decommissioning
 		case "decommissioned":

@@ -45,9 +45,9 @@ func count(shards []Shard, f func(Shard) bool) (n int) {
 // Scheme returns the scheme that the container has now.
 func (c *Container) Scheme() ompb.Scheme { return ompb.SchemeOf(c.Info.Encoding) }
 
-// distinct counts the different shard numbers among the members and strays that have the container's encoding and
-// satisfy f.
-func (c *Container) distinct(f func(Shard) bool) int {
+// countDistinctShards counts the different shard numbers among the members and strays that have the container's
+// encoding and satisfy f.
+func (c *Container) countDistinctShards(f func(Shard) bool) int {
 	numbers := map[int]bool{}
 	for _, sh := range slices.Concat(c.Shards, c.Strays) {
 		if sh.of(c.Info.Encoding) && f(sh) {
@@ -80,20 +80,20 @@ func (j *evaluator) evaluateEncoded() {
 		isOffForMaintenance := sh.is(dead) && sh.Node.maintained()
 		return !sh.mayBeIntact() && !isOffForMaintenance
 	})
-	// distinct counts different shard numbers. A readable shard is on a living datanode, but may be damaged. One that
-	// may be intact has no known damage, but its datanode may not have reported it yet.
+	// A readable shard is on a living datanode, but may be damaged. One that may be intact has no known damage, but
+	// its datanode may not have reported it yet.
 	switch {
-	case j.distinct(func(sh Shard) bool { return sh.readable() || sh.mayBeIntact() }) < need:
+	case j.countDistinctShards(func(sh Shard) bool { return sh.readable() || sh.mayBeIntact() }) < need:
 		j.Health = Missing
 		j.Degraded = true
-	case j.distinct(Shard.mayBeIntact) < need:
+	case j.countDistinctShards(Shard.mayBeIntact) < need:
 		j.Health = Unhealthy
 	case len(j.shardsToRebuild()) > 0:
 		j.Health = UnderReplicated
 	default:
 		j.Health = Healthy
 	}
-	if j.distinct(Shard.readable) < need {
+	if j.countDistinctShards(Shard.readable) < need {
 		return // too few sources for any rebuild
 	}
 	for _, sh := range j.shardsToRebuild() {
@@ -170,10 +170,10 @@ func (j *evaluator) shardsToRebuild() (list []Shard) {
 	return append(list, inMaintenance[:min(shortfall, len(inMaintenance))]...)
 }
 
-// rebuild orders the replacement of a shard. The first choice is a node that already holds the shard as a stray,
-// because the node has returned, has received another node's disk, or has rebuilt the shard for an earlier leader. The
-// second choice is the shard's own node, if a rebuild there is likely to succeed. Otherwise the action names no node,
-// and the planner chooses one.
+// rebuild orders the replacement of a shard, on the first of these nodes:
+//   - A node outside the replica set that has the shard already (a stray), for example from an earlier leader's order.
+//   - The shard's own node, if a rebuild there is likely to succeed.
+//   - A node of the planner's choice. The action then names none.
 func (j *evaluator) rebuild(sh Shard) {
 	if sh.condition() == lacking {
 		j.Suspect = true

@@ -30,18 +30,18 @@ func (j *evaluator) tidy() {
 		j.Health = OverReplicated
 		// A sound member is given up only if no member is unconfirmed or in maintenance.
 		if j.sound == j.present && j.inMaintenance == 0 {
-			j.do(Action{Kind: Remove, Node: j.surplus()})
+			j.do(Action{Kind: Remove, Node: j.memberToDrop()})
 		}
 	case j.misplaced():
 		j.Health = MisReplicated
 		j.do(Action{Kind: Copy, Safer: true})
 	}
-	j.removeSurplus() // the replicas on nodes that are not members
+	j.deleteNonMembers()
 }
 
-// removeSurplus deletes replicas on nodes that are not members of the replica set, if the members certainly hold all of
-// their blocks. Replicas of preserved containers and those on nodes that leave service are kept.
-func (j *evaluator) removeSurplus() {
+// deleteNonMembers deletes replicas on nodes that are not members of the replica set, if the members certainly hold all
+// of their blocks. Replicas of preserved containers and those on nodes that leave service are kept.
+func (j *evaluator) deleteNonMembers() {
 	if j.Info.Preserved {
 		return
 	}
@@ -65,9 +65,9 @@ func (j *evaluator) covered(o Replica) bool {
 	return true
 }
 
-// surplus returns the member of the replica set whose removal leaves the safest placement. In a tie, it picks the node
-// with the least free space.
-func (j *evaluator) surplus() string {
+// memberToDrop returns the member of the replica set whose removal leaves the safest placement. In a tie, it picks the
+// node with the least free space.
+func (j *evaluator) memberToDrop() string {
 	var list []Replica
 	var domains []fleet.FailureDomain
 	for _, r := range j.members {

@@ -14,7 +14,7 @@ func (j *evaluator) evaluateClosed() {
 	if !j.Info.InBackup() {
 		j.repairMembers()
 	}
-	need := j.need() // the missing replicas, less the repairs and copies under way
+	need := j.copiesToOrder() // the missing replicas, less the repairs and copies under way
 	// Until the fence, a slow writer may commit a block that om does not list yet.
 	mayGetCommit := j.hasBlocks && !j.Info.Fenced
 	switch {
@@ -50,7 +50,7 @@ func (j *evaluator) copyFromBackup() {
 	}
 	// A container that is to be encoded gets no replica, for which the disks may have no space: convert writes its
 	// shards straight from the backup. But convert refuses a container that lacks blocks, so that one is copied here.
-	getsShards := j.needsConversion() && !j.Lacks
+	getsShards := j.needsConversion() && !j.HasLostBlocks
 	if !getsShards {
 		j.orderCopies(1)
 	}
@@ -86,8 +86,8 @@ func (j *evaluator) missingReplicas() int {
 	return max(j.Factor-j.inMaintenance-j.present, minimum-j.present)
 }
 
-// need returns how many copies to order now.
-func (j *evaluator) need() int { return j.missingReplicas() - j.repairing - j.Arriving }
+// copiesToOrder returns how many copies to order now.
+func (j *evaluator) copiesToOrder() int { return j.missingReplicas() - j.repairing - j.Arriving }
 
 // nodesToReplace returns the nodes that should leave the replica set, the least useful first.
 func (j *evaluator) nodesToReplace() (nodes []string) {

@@ -16,7 +16,7 @@ func TestUnreadShardsKeepTheirEncodingUntilTheFence(t *testing.T) {
 			Nodes: []string{"a", "b", "c"}, Fenced: fenced}
 		c := Container{Info: info, Factor: 3, Goal: Goal{Scheme: scheme}}
 		for i, id := range info.Nodes {
-			node := Node{ID: id, Health: fleet.Healthy, State: ompb.InService, Known: true}
+			node := Node{ID: id, Health: fleet.Healthy, State: ompb.InService, HasReported: true}
 			report := &dnpb.ContainerReport{State: dnpb.ContainerState_UNHEALTHY}
 			c.Shards = append(c.Shards, Shard{Replica{Node: node, Member: true, Report: report}, info.Encoding, i})
 		}

@@ -130,14 +130,14 @@ func (u utilization) fullest(offers map[string][]*evaluation.Container) (fullest
 	return fullest
 }
 
-// balance plans moves that even out the datanodes, and records the outcome in p.Balanced. Each move is from the
+// balance plans moves that even out the datanodes, and records the outcome in p.Balancing. Each move is from the
 // datanode that is the fullest after the moves so far. That relieves all full datanodes in turn, which matters because
 // a write needs space on several.
 func (p *plan) balance(b *Balance) {
 	u := p.utilization(b.Offers.surplus)
 	isMoving := len(p.load.moves) > 0
 	if !u.isUneven(b.Threshold) {
-		p.Balanced.Balanced = !isMoving
+		p.Balancing.Balanced = !isMoving
 		return
 	}
 	for _, s := range p.load.moves { // the running moves count as done
@@ -150,7 +150,7 @@ func (p *plan) balance(b *Balance) {
 		offers[from] = offers[from][1:]
 		bytes := copyBytes(c)
 		to := p.receiver(u, c, from)
-		exceedsBudget := bytes > b.Bytes-p.Balanced.Ordered
+		exceedsBudget := bytes > b.Bytes-p.Balancing.Ordered
 		if to == "" || exceedsBudget {
 			continue
 		}
@@ -159,10 +159,10 @@ func (p *plan) balance(b *Balance) {
 			continue
 		}
 		u.shift(from, to, bytes)
-		p.Balanced.Ordered += bytes
+		p.Balancing.Ordered += bytes
 	}
-	hasMoves := p.Balanced.Ordered > 0 || isMoving
-	p.Balanced.Idle = !hasMoves && !isHeldUp
+	hasMoves := p.Balancing.Ordered > 0 || isMoving
+	p.Balancing.Idle = !hasMoves && !isHeldUp
 }
 
 // move plans to move a replica or a shard, and reports whether that is possible now.

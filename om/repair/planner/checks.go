@@ -101,19 +101,19 @@ func (p *plan) check(c *evaluation.Container, check *Check) {
 		planned.Steps = append(planned.Steps, s)
 	}
 	// Dead members were skipped above. If the container is lost with them, other nodes fetch it from the backup.
-	if check.Backup != nil && !p.fetchAgain(c, check) {
+	if check.Backup != nil && !p.fetchFromBackup(c, check) {
 		planned.More = true
 	}
 	p.Checks = append(p.Checks, planned)
 }
 
-// fetchAgain plans to read a container from the backup, because its datanodes have died. It returns false if that has
-// to wait for other orders.
+// fetchFromBackup plans to read a container from the backup, because its datanodes have died. It returns false if that
+// has to wait for other orders.
 //
 // Invariant: the container is fenced before the first order. Otherwise a writer could commit a block that only the dead
 // datanodes have after the new replicas or shards were found complete, and the block would be deleted when those
 // datanodes return.
-func (p *plan) fetchAgain(c *evaluation.Container, check *Check) bool {
+func (p *plan) fetchFromBackup(c *evaluation.Container, check *Check) bool {
 	// There is nothing to plan or to wait for if the container can never be fenced, is being copied already, or can be
 	// read without the backup.
 	neverFenced := c.Info.Preserved && !c.Info.Fenced
@@ -147,7 +147,7 @@ func (p *plan) recreateLostCopies(c *evaluation.Container) {
 	isAlive := func(r evaluation.Replica) bool { return r.Node.Health != fleet.Dead }
 	if c.Info.Encoding == nil && !slices.ContainsFunc(c.Members(), isAlive) {
 		a := evaluation.Action{Kind: evaluation.Copy} // the dead members stay, because the backup may lack blocks
-		if a.Node = p.target(c, a, urgent); a.Node != "" {
+		if a.Node = p.chooseTarget(c, a, urgent); a.Node != "" {
 			p.order(&Step{Action: a, Container: c.Info.Id, Bytes: copyBytes(c)})
 		}
 	}

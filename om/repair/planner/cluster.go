@@ -44,7 +44,7 @@ func NewCluster(f Facts) *Cluster {
 	c := &Cluster{Facts: f, absent: findAbsentMachines(f.Datanodes), layouts: map[ompb.Scheme]*layout{}}
 	for _, id := range slices.Sorted(maps.Keys(f.Datanodes)) {
 		n := f.Datanodes[id]
-		isUp := n.Health == fleet.Healthy && n.Known
+		isUp := n.Health == fleet.Healthy && n.HasReported
 		if isUp && n.State == ompb.InService {
 			c.targets = append(c.targets, n)
 		}
@@ -87,5 +87,5 @@ func candidates(nodes []Datanode) []fleet.Candidate {
 	return list
 }
 
-// first replaces the random choice in the functions of package fleet, so that a plan is reproducible.
-func first(int) int { return 0 }
+// pickFirst replaces the random choice in the functions of package fleet, so that a plan is reproducible.
+func pickFirst(int) int { return 0 }

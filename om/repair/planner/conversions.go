@@ -94,8 +94,8 @@ func (p *plan) encode(c *evaluation.Container, a evaluation.Action, targets []fl
 		}
 	}
 	targets = slices.DeleteFunc(targets, func(n fleet.Candidate) bool { return slices.Contains(a.Nodes, n.ID) })
-	// One datanode is chosen for each "". first replaces the random choice, so that the plan is reproducible.
-	chosen := fleet.Spread(targets, len(a.Nodes)-len(domains), domains, scheme.Parity, first)
+	// One datanode is chosen for each "". The choice is not random, so that the plan is reproducible.
+	chosen := fleet.Spread(targets, len(a.Nodes)-len(domains), domains, scheme.Parity, pickFirst)
 	if !p.layout(scheme).allows(append(domains, fleet.Domains(chosen)...)) {
 		return nil
 	}
@@ -131,8 +131,8 @@ func (p *plan) decode(c *evaluation.Container, copies []evaluation.Action, targe
 		}
 	}
 	targets = slices.DeleteFunc(targets, func(n fleet.Candidate) bool { return hasReplica(c, n.ID) })
-	// first replaces the random choice, so that the plan is reproducible.
-	chosen := fleet.Choose(targets, len(copies), domains, first)
+	// The choice is not random, so that the plan is reproducible.
+	chosen := fleet.Choose(targets, len(copies), domains, pickFirst)
 	// A copy that names no node yet gets the next of the chosen ones.
 	for _, a := range copies {
 		if a.Node == "" && len(chosen) == 0 {

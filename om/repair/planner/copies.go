@@ -51,7 +51,7 @@ func (p *plan) safestMove(c *evaluation.Container, a evaluation.Action) evaluati
 	for shard, holder := range c.Info.Nodes {
 		a.Shard = shard
 		a.Replaces = holder
-		to := p.target(c, a, why)
+		to := p.chooseTarget(c, a, why)
 		if to == "" {
 			continue
 		}
@@ -80,7 +80,7 @@ func (p *plan) writeElsewhere(c *evaluation.Container, a evaluation.Action) bool
 	if p.isTrial && why == improvement {
 		return false // the forecast is only about repairs and removals
 	}
-	a.Node = p.target(c, a, why)
+	a.Node = p.chooseTarget(c, a, why)
 	if a.Node == "" {
 		return false
 	}
@@ -109,7 +109,7 @@ func (p *plan) newCopy(c *evaluation.Container, a evaluation.Action) *Step {
 	// list.
 	isHeld := false
 	for _, old := range allCopies(c) {
-		if concerns(a, old) && old.Report != nil {
+		if isTargetOf(a, old) && old.Report != nil {
 			isHeld = true
 			s.Bytes -= min(s.Bytes, old.Report.UsedBytes)
 		}
@@ -160,8 +160,8 @@ func allCopies(c *evaluation.Container) []evaluation.Shard {
 	return all
 }
 
-// concerns reports whether an action writes or deletes this very replica or shard.
-func concerns(a evaluation.Action, held evaluation.Shard) bool {
+// isTargetOf reports whether an action writes or deletes this very replica or shard.
+func isTargetOf(a evaluation.Action, held evaluation.Shard) bool {
 	return held.Node.ID == a.Node && held.ID() == fleet.IDOf(a.Encoding, a.Shard)
 }
 
@@ -180,7 +180,7 @@ func (p *plan) sources(c *evaluation.Container, a evaluation.Action) (list []Sou
 			// Listing it would be a risk: before the fence, an order fails unless every source answers.
 			continue
 		}
-		if isTarget := concerns(a, from); !isTarget {
+		if !isTargetOf(a, from) {
 			list = append(list, Source{n.Address, from.ID()})
 		}
 	}

@@ -85,9 +85,9 @@ func (c *Cluster) TryRepairs(findings []Finding) Forecast {
 		}
 	}
 	for _, f := range mostUrgentFirst(findings) {
-		p.try(f)
+		p.addToTrial(f)
 	}
-	f := p.judge()
+	f := p.judgeTrial()
 	p.addShortfalls(&f)
 	p.addWithoutTarget(&f, findings)
 	// What conversions lack is reported only if the repairs lack nothing. Conversions can wait, and their needs would
@@ -114,8 +114,8 @@ func (p *plan) addWithoutTarget(f *Forecast, findings []Finding) {
 	}
 }
 
-// tryWaitingConversions continues the trial, which is a plan that ignores the limits on space, with the conversions
-// that wait only for space. It returns how many bytes each datanode lacks for them.
+// tryWaitingConversions returns how many bytes each datanode lacks for the conversions that wait only for space. To
+// find out, it adds them to the trial p. A trial is a plan that ignores the limits on space.
 func (p *plan) tryWaitingConversions(findings []Finding) []Shortfall {
 	p.writes = nil // only the writes of these conversions are to count below
 	for _, f := range findings {
@@ -140,8 +140,9 @@ func (p *plan) tryWaitingConversions(findings []Finding) []Shortfall {
 	return p.shortfalls(missing)
 }
 
-// judge decides from the writes of a finished trial whether repairs and removals may fill disks beyond BackfillFull.
-func (p *plan) judge() Forecast {
+// judgeTrial decides whether repairs and removals may fill disks beyond the level BackfillFull, where background
+// work normally stops. They may if they all fit and leave space for uploads. p is a trial that has planned them all.
+func (p *plan) judgeTrial() Forecast {
 	f := Forecast{RepairsFit: true, RemovalsFit: true, Tight: map[string]bool{}}
 	passesBackfillFull := func(w trialWrite) bool { return w.level > diskspace.BackfillFull }
 	if !slices.ContainsFunc(p.writes, passesBackfillFull) {
@@ -184,7 +185,7 @@ func (p *plan) leftovers(f *Finding) []evaluation.Shard {
 	}
 	steps := p.load.additions(c.Info.Id)
 	return slices.DeleteFunc(allCopies(c), func(held evaluation.Shard) bool {
-		isWritten := slices.ContainsFunc(steps, func(s *Step) bool { return concerns(s.Action, held) })
+		isWritten := slices.ContainsFunc(steps, func(s *Step) bool { return isTargetOf(s.Action, held) })
 		isOfNewScheme := f.Verdict.Wanted != c.Scheme() && ompb.SchemeOf(held.Encoding) == f.Verdict.Wanted
 		becomesMember := isWritten || isOfNewScheme
 		return held.Member || becomesMember
@@ -193,15 +194,17 @@ func (p *plan) leftovers(f *Finding) []evaluation.Shard {
 
 // isDeletedFirst reports whether a leftover is deleted even if its container gets no further replica or shard.
 func isDeletedFirst(v evaluation.Verdict, old evaluation.Shard) bool {
-	isDue := slices.ContainsFunc(v.Actions, func(a evaluation.Action) bool { return isDeletion(a) && concerns(a, old) })
+	isDue := slices.ContainsFunc(v.Actions, func(a evaluation.Action) bool {
+		return isDeletion(a) && isTargetOf(a, old)
+	})
 	return isDue || !slices.ContainsFunc(v.Actions, adds)
 }
 
 func adds(a evaluation.Action) bool { return a.Kind == evaluation.Copy || a.Kind == evaluation.Rebuild }
 
-// try adds a container to the trial of all repairs. It plans the new replicas and shards, and counts the old ones that
-// are deleted afterwards as free space.
-func (p *plan) try(f *Finding) {
+// addToTrial adds a container to the trial of all repairs. It plans the new replicas and shards, and counts the old
+// ones that are deleted afterwards as free space.
+func (p *plan) addToTrial(f *Finding) {
 	c := &f.Container
 	for _, a := range f.Verdict.Actions {
 		if adds(a) && !isConversion(c, a) {

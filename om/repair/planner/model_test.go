@@ -245,7 +245,7 @@ func (s *store) cluster() *planner.Cluster {
 	}
 	for _, d := range s.disks {
 		status := d.status()
-		n := evaluation.Node{ID: d.id, Domain: d.domain(), Health: fleet.Healthy, State: d.state, Known: true,
+		n := evaluation.Node{ID: d.id, Domain: d.domain(), Health: fleet.Healthy, State: d.state, HasReported: true,
 			Free: status.Remaining}
 		if d.dead {
 			n.Health = fleet.Dead
@@ -277,7 +277,7 @@ func describe(cluster *planner.Cluster, c *container) (_ *evaluation.Container, 
 		}
 	}
 	out.LeastExposure = cluster.LeastExposure(c.scheme)
-	out.Goal.Scheme, dependsOnSpace = cluster.Worthwhile(out, cluster.Uploads.Scheme, 0)
+	out.Goal.Scheme, dependsOnSpace = cluster.ChooseScheme(out, cluster.Uploads.Scheme, 0)
 	out.Goal.Fits = out.Goal.Scheme != c.scheme && cluster.Fits(out, out.Goal.Scheme)
 	return out, dependsOnSpace
 }

@@ -36,7 +36,7 @@ type Result struct {
 	Steps       []*Step
 	Checks      []CheckSteps
 	Irreparable []Damage // bad blocks that lead to no step
-	Balanced    Outcome
+	Balancing   Outcome
 }
 
 // plan is the state of one call of Plan or TryRepairs. Planned steps count towards the limits like running orders.
@@ -136,12 +136,12 @@ func (p *plan) act(c *evaluation.Container, a evaluation.Action) {
 		// The action names the node that leaves an empty container. The step also needs a node to take its place.
 		s.Replaces = a.Node
 		// Nothing is written, so the need is given as urgent, which accepts the fullest disks.
-		if s.Node = p.target(c, s.Action, urgent); s.Node != "" {
+		if s.Node = p.chooseTarget(c, s.Action, urgent); s.Node != "" {
 			p.add(s)
 		}
 	case evaluation.Switch:
 		s.Before = c.Info.Nodes
-		if s.Nodes = p.filled(a.Nodes); s.Nodes != nil {
+		if s.Nodes = p.fillGaps(a.Nodes); s.Nodes != nil {
 			p.add(s)
 		}
 	default:

@@ -104,11 +104,11 @@ func (c *Cluster) Fits(container *evaluation.Container, to ompb.Scheme) bool {
 // spareFactor is the headroom needed to widen a container's stripes, as a multiple of the size of the new shards.
 const spareFactor = 4
 
-// Worthwhile returns the scheme that a container should get, given the scheme that its buckets want. A container of
-// small blocks keeps full copies. So does a container with fewer than minBytes, unless copies are less safe than the
-// wanted scheme. Narrower stripes with the same parity are just as safe, so they are widened only if there is space to
-// spare; dependsOnSpace reports that case.
-func (c *Cluster) Worthwhile(container *evaluation.Container, wanted ompb.Scheme,
+// ChooseScheme returns the scheme that a container should get. That is the wanted scheme, with three exceptions:
+//   - A container of small blocks keeps full copies.
+//   - A container with fewer than minBytes is not converted merely to save space.
+//   - Stripes are widened, as from 2+2 to 4+2, only if there is space to spare. dependsOnSpace reports this case.
+func (c *Cluster) ChooseScheme(container *evaluation.Container, wanted ompb.Scheme,
 	minBytes uint64) (_ ompb.Scheme, dependsOnSpace bool) {
 	current := container.Scheme()
 	bytes, blocks := container.Size()

@@ -30,9 +30,9 @@ func compareOptions(a, b option) int {
 		a.exposure-b.exposure)
 }
 
-// target returns the datanode for the replica or shard of an action, or "" if the action has to wait. Of the best
+// chooseTarget returns the datanode for the replica or shard of an action, or "" if the action has to wait. Of the best
 // options, it takes the one with the most free bytes that can get an order now.
-func (p *plan) target(c *evaluation.Container, a evaluation.Action, why need) string {
+func (p *plan) chooseTarget(c *evaluation.Container, a evaluation.Action, why need) string {
 	options := p.options(c, a, why)
 	if len(options) == 0 {
 		return ""
@@ -159,10 +159,9 @@ func bytesOnDisk(r evaluation.Replica) uint64 {
 	return max(r.Report.GetUsedBytes(), r.Report.GetDiskBytes())
 }
 
-// filled returns the nodes of a Switch with each "" replaced by a registered node, or nil if there are too few nodes.
-// It prefers nodes that can rebuild the shard. Any other node is later replaced like a failed datanode. nodes[i] is to
-// hold shard i, and "" marks a shard that no node has.
-func (p *plan) filled(nodes []string) []string {
+// fillGaps gives each shard of a Switch a node: ["a", "", "c"] becomes ["a", "b", "c"]. It prefers nodes that can
+// rebuild the shard. Any other node is later replaced like a failed datanode. It returns nil if there are too few.
+func (p *plan) fillGaps(nodes []string) []string {
 	if !slices.Contains(nodes, "") {
 		return nodes
 	}
