@@ -105,7 +105,7 @@ func (a *Control) documentACL(r *request.Request, doc *s3xml.AccessControlPolicy
 	}
 	var grants []authz.Grant
 	for _, item := range doc.AccessControlList.Grants {
-		if item.Grantee == nil || !authz.Permission(item.Permission) {
+		if item.Grantee == nil || !authz.IsPermission(item.Permission) {
 			return nil, s3err.MalformedACLError
 		}
 		grant, err := a.documentGrantee(r, item.Grantee)

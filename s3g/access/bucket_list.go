@@ -11,12 +11,13 @@ import (
 // In MinIO's language, a user without s3:ListAllMyBuckets sees the buckets that it may list or locate. The request is
 // refused only if there is none.
 
-// allowBucketList decides whether the caller may list all buckets, or some.
+// allowBucketList decides whether the caller may list buckets. In MinIO's language, a right to one bucket is enough.
+// on.SomeBuckets then limits the list to the buckets that the caller may see.
 func (a *Control) allowBucketList(r *request.Request, on *request.Resource) error {
-	// If the caller may not list all buckets, look for one that it may see: that is enough in MinIO's language.
-	searching := r.Principal() != nil && a.Allow(r.Unrecorded(), on, r.Action, r.KeyRef()) != nil
+	deniedFullList := r.Principal() != nil && a.Allow(r.Unrecorded(), on, r.Action, r.KeyRef()) != nil
+	// Look for one bucket that such a caller may see.
 	after := ""
-	for searching {
+	for searching := deniedFullList; searching; {
 		page, more, err := a.store.ListBuckets(r.Context(), client.ListBucketsOptions{After: after, Limit: 1000})
 		if err != nil {
 			return err

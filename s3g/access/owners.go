@@ -87,7 +87,7 @@ func (a *Control) grantee(r *request.Request, kind, who string) (authz.Grant, er
 		id, err := a.canonicalID(r, who)
 		return authz.Grant{ID: id}, err
 	case "uri":
-		if !authz.Group(who) {
+		if !authz.IsGroup(who) {
 			return authz.Grant{}, s3err.Argument("Group/URI", who, "Invalid group uri")
 		}
 		return authz.Grant{URI: who}, nil

@@ -103,9 +103,10 @@ func (s *Sink) Run(ctx context.Context) {
 	}
 }
 
-// deliver posts the record in batch, together with those that wait in the queue. Records that cannot be delivered go to
-// the ordinary log.
-func (s *Sink) deliver(ctx context.Context, batch []byte) {
+// deliver posts a record to the webhook, in one batch with those that wait in the queue. Records that cannot be
+// delivered go to the ordinary log.
+func (s *Sink) deliver(ctx context.Context, record []byte) {
+	batch := record
 	for len(s.queue) > 0 && len(batch) < maxBatch {
 		batch = append(batch, <-s.queue...)
 	}

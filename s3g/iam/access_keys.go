@@ -179,8 +179,8 @@ func (s *State) ExpiringAccessKeys(now time.Time) []ExpiringAccessKey {
 	for _, u := range s.identities {
 		for _, k := range u.AccessKeys {
 			end := u.AccessKeyDetails[k.ID].Expires
-			used := !k.Inactive && !u.Disabled
-			if !used || end.IsZero() {
+			active := !k.Inactive && !u.Disabled
+			if !active || end.IsZero() {
 				continue
 			}
 			nearExpiry := end.Sub(now).Abs() < expiresSoon

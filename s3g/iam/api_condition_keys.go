@@ -93,7 +93,8 @@ func (p parameters) boundary() []string {
 	var kind Kind
 	switch p.action {
 	case "iam:CreateUser", "iam:CreateRole", "iam:PutUserPermissionsBoundary", "iam:PutRolePermissionsBoundary":
-		return p.value("PermissionsBoundary", true)
+		const actionUsesIt = true
+		return p.value("PermissionsBoundary", actionUsesIt)
 	case "iam:AttachUserPolicy", "iam:DetachUserPolicy", "iam:PutUserPolicy", "iam:DeleteUserPolicy",
 		"iam:DeleteUserPermissionsBoundary":
 		kind = User

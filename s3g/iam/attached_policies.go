@@ -77,7 +77,7 @@ func putInline(kind Kind) operation {
 			i.Inline[name] = document
 			total := 0
 			for _, text := range i.Inline {
-				total += size(text)
+				total += policySize(text)
 			}
 			if total > maxInline[kind] {
 				return limitExceeded("PolicySize", maxInline[kind])

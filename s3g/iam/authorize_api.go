@@ -64,7 +64,7 @@ func (c *call) question(action, resource string) *authz.Question {
 
 // ownKeys reports whether an action concerns only the caller and its access keys.
 func (c *call) ownKeys(action string) bool {
-	if !c.own || !aboutCaller(action) {
+	if !c.viaIAMAPI || !aboutCaller(action) {
 		return false
 	}
 	name := c.Form.Get("UserName")

@@ -43,7 +43,7 @@ var awsPolicies = sync.OnceValue(func() map[string]*Policy {
 		all[name] = &Policy{
 			Name: name, Path: "/", ID: derivedID("ANPA", name, idLength), Created: created, Updated: created,
 			Versions: []Version{{Number: 1, Document: text, Created: created}}, Default: 1, Next: 2,
-			aws: true, parsed: parsed(text, authz.ParseIdentity),
+			aws: true, parsed: parseOrDenyAll(text, authz.ParseIdentity),
 		}
 	}
 	return all

@@ -81,9 +81,9 @@ func OpenCaller(accessKey string) *Caller {
 	}
 }
 
-// withKey returns the caller who signs with an access key, nil if the key is not active. c is the
+// callerForKey returns the caller who signs with an access key, nil if the key is not active. c is the
 // credential that om returned for the key. It may come from a cache.
-func (s *State) withKey(c client.Credential, accessKey string, now time.Time) *Caller {
+func (s *State) callerForKey(c client.Credential, accessKey string, now time.Time) *Caller {
 	u := s.Identity(User, c.User)
 	withoutDocument := u == nil && c.IAMVersion == 0 // a user of "ozone s3" whom IAM has never changed
 	switch {
@@ -132,7 +132,7 @@ func (d *Directory) Caller(ctx context.Context, name string) (*Caller, error) {
 		return d.callerOf(ctx, s, u.ARN())
 	}
 	if u := s.AccessKeyOwner(name); u != nil {
-		if caller := s.withKey(client.Credential{User: u.Name}, name, d.now()); caller != nil {
+		if caller := s.callerForKey(client.Credential{User: u.Name}, name, d.now()); caller != nil {
 			return caller, nil
 		}
 		return nil, ozerr.New(ozerr.InvalidArgument,
@@ -258,7 +258,8 @@ func (s *State) policiesOf(i *Identity) []authz.Attached {
 	for _, name := range i.Groups {
 		if g := s.Identity(Group, name); g != nil && g.Disabled {
 			// As on MinIO, the users of a disabled group lose all their rights, and not only those of the group.
-			denyAll := parsed(`{"Statement":{"Effect":"Deny","Action":"*","Resource":"*"}}`, authz.ParseIdentity)
+			const text = `{"Statement":{"Effect":"Deny","Action":"*","Resource":"*"}}`
+			denyAll := parseOrDenyAll(text, authz.ParseIdentity)
 			all = append(all, authz.Attached{Name: "disabled group " + name, Policy: denyAll})
 		} else if g != nil {
 			all = append(all, s.policiesOf(g)...)

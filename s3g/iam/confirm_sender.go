@@ -31,13 +31,14 @@ func callerIn(ctx context.Context) *Caller {
 	return new(Caller)
 }
 
-// confirmSender checks, just before a change of IAM is stored, that the request in ctx still has valid credentials and
-// the rights for it. The Directory must just have read the newest state. Only the first change of a request is
-// confirmed, because that change may replace the sender's own secret or rights.
+// confirmSender keeps a request from changing IAM after its credentials or rights have been revoked. It authenticates
+// the request in ctx again, and repeats its decisions. Call it between reading the newest state and storing a change.
+//
+// Only the first change of a request is confirmed, because that change may replace the sender's own secret or rights.
 func confirmSender(ctx context.Context) error {
 	c, _ := ctx.Value(requestKey{}).(*call)
 	isSigned := c != nil && c.Secret != ""
-	if !isSigned || c.hasChanged {
+	if !isSigned || c.hasChangedIAM {
 		return nil
 	}
 	// The zero time skips the expiry of a session, which has to be valid only at the start of a request.
@@ -65,7 +66,7 @@ func confirmSender(ctx context.Context) error {
 // noteChange records that the request of WithRequest has changed IAM.
 func noteChange(ctx context.Context) {
 	if c, _ := ctx.Value(requestKey{}).(*call); c != nil {
-		c.hasChanged = true
+		c.hasChangedIAM = true
 	}
 }
 

@@ -66,7 +66,7 @@ func (d *Directory) State(ctx context.Context, atLeast uint64) (*State, error) {
 	s := d.state.Load()
 	failureOnArrival := d.failure.Load()
 	arrived := d.now()
-	age := arrived.Sub(s.read)
+	age := arrived.Sub(s.readAt)
 	if age < refreshAfter && s.version >= atLeast {
 		return s, nil
 	}
@@ -80,7 +80,7 @@ func (d *Directory) State(ctx context.Context, atLeast uint64) (*State, error) {
 	defer d.refreshing.Unlock()
 	// Another request may have refreshed the state before this one got the lock.
 	latest := d.state.Load()
-	recentEnough := latest.version >= atLeast && arrived.Sub(latest.read) < refreshAfter
+	recentEnough := latest.version >= atLeast && arrived.Sub(latest.readAt) < refreshAfter
 	if latest != s && recentEnough {
 		return latest, nil
 	}
@@ -133,7 +133,7 @@ func (d *Directory) readAfter(ctx context.Context, old *State) (*State, error) {
 		return old, err
 	}
 	next := old.with(changes)
-	next.read = asked
+	next.readAt = asked
 	return next, nil
 }
 

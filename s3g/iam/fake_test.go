@@ -102,5 +102,5 @@ func signedWithNewKey(t testing.TB, s *Service, user string, details AccessKeyDe
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Request{Caller: state.withKey(client.Credential{User: user, IAMVersion: 1}, key.ID, time.Now())}
+	return Request{Caller: state.callerForKey(client.Credential{User: user, IAMVersion: 1}, key.ID, time.Now())}
 }

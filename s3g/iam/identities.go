@@ -137,7 +137,7 @@ func checkSlash(name string) error {
 	return nil
 }
 
-// create stores a new user, group or role, unless there is one with that name in any case.
+// create stores a new user, group or role. Its name must be unused; "Ann" and "ann" count as the same name.
 func (tx *Tx) create(i *Identity) error {
 	if err := checkSlash(i.Name); err != nil {
 		return err

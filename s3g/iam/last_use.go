@@ -73,7 +73,7 @@ func (s *Service) SaveUses(ctx context.Context) error {
 
 // putUses writes the last uses of access keys into the documents of their users, each document once.
 func (tx *Tx) putUses(last map[string]time.Time) {
-	users := map[*Identity]*Identity{} // the changed copies
+	editedCopies := map[*Identity]*Identity{} // by the stored user
 	for key, at := range last {
 		u := tx.signer(key)
 		if u == nil || !at.After(u.LastUsed[key]) {
@@ -84,12 +84,12 @@ func (tx *Tx) putUses(last map[string]time.Time) {
 		if tx.root.passwordChangedSince(u) {
 			continue
 		}
-		if users[u] == nil {
-			users[u] = u.editableCopy()
+		if editedCopies[u] == nil {
+			editedCopies[u] = u.editableCopy()
 		}
-		users[u].LastUsed[key] = at
+		editedCopies[u].LastUsed[key] = at
 	}
-	for _, u := range users {
+	for _, u := range editedCopies {
 		tx.PutIdentity(u)
 	}
 }

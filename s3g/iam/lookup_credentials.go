@@ -34,7 +34,7 @@ func (s *Service) authenticate(ctx context.Context, find FindCredential, accessK
 	if err != nil {
 		return nil, "", err
 	}
-	caller := state.withKey(c, accessKey, s.now())
+	caller := state.callerForKey(c, accessKey, s.now())
 	if caller == nil { // deactivated since it was looked up
 		return nil, "", s3err.InvalidAccessKeyID.WithField("AWSAccessKeyId", accessKey)
 	}
@@ -52,7 +52,7 @@ func (s *Service) session(ctx context.Context, find FindCredential, accessKey, s
 	if began.Unix() >= t.Expires {
 		return nil, "", s3err.ExpiredToken.WithField("Token-0", sealed)
 	}
-	base, err := s.parent(ctx, find, t)
+	base, err := s.sessionOwner(ctx, find, t)
 	if err != nil {
 		return nil, "", err
 	}
@@ -76,10 +76,10 @@ func (s *Service) session(ctx context.Context, find FindCredential, accessKey, s
 	return state.session(base, t), t.secret, nil
 }
 
-// parent returns the user or the role that a session belongs to, nil if the session has ended. A session is valid as
-// long as the access key that began it is active and has the same secret. A session of single sign-on is valid as long
-// as the settings are the same.
-func (s *Service) parent(ctx context.Context, find FindCredential, t *token) (*Caller, error) {
+// sessionOwner returns the user or the role that a session belongs to, or nil if the session has ended. A session ends
+// when the access key that began it becomes inactive or gets another secret. A session of single sign-on ends when the
+// settings change.
+func (s *Service) sessionOwner(ctx context.Context, find FindCredential, t *token) (*Caller, error) {
 	// Both fields name the permanent access key that began the session. A web identity has none.
 	if key := cmp.Or(t.Parent, t.FirstKey); key != "" {
 		// The key must be valid for every kind of session. But the session of a role belongs to the role, which is
@@ -116,7 +116,7 @@ func (s *Service) sessionStarter(ctx context.Context, find FindCredential, key s
 	case err != nil:
 		return user, err
 	case needsNoProof || hmac.Equal(t.Proof, s.sealer.proof(secret)):
-		return user, err
+		return user, nil
 	case s.cfg.Outdated(key):
 		// The session may have begun with a newer secret than the cached one. Outdated has dropped the cached secret,
 		// so the second attempt asks om.

@@ -39,8 +39,8 @@ func noSuchPolicy(arn string) error {
 	return fail(http.StatusNotFound, "NoSuchEntity", "Policy %s does not exist or is not attachable.", arn)
 }
 
-// size returns the number of characters that are not white space.
-func size(policy string) (n int) {
+// policySize returns the number of characters that are not white space.
+func policySize(policy string) (n int) {
 	for _, r := range policy {
 		if !unicode.IsSpace(r) {
 			n++
@@ -52,7 +52,7 @@ func size(policy string) (n int) {
 // document returns the policy document of the request, after checking it.
 func (c *call) document(parameter string, limit int, parse func([]byte) (*authz.Policy, error)) (string, error) {
 	document := c.Form.Get(parameter)
-	if size(document) > limit {
+	if policySize(document) > limit {
 		return "", limitExceeded("PolicySize", limit)
 	}
 	p, err := parse([]byte(strings.TrimSpace(document)))

@@ -137,7 +137,7 @@ func (s *Service) Redeem(ctx context.Context, r *Request, sender netip.Addr, cod
 	r.Action = "sts:AssumeRoleWithWebIdentity"
 	r.Form = url.Values{}
 	c := &call{Request: r, Service: s, ctx: ctx, state: state}
-	if err = c.withWebIdentity(p, raw); err != nil {
+	if err = c.authenticateWebIdentity(p, raw); err != nil {
 		return nil, err
 	}
 	// The nonce is the hash of the verifier, which only the browser that began the sign-in knows. So the gateway does

@@ -63,8 +63,8 @@ func nameIn(claims map[string]any) string {
 	return name
 }
 
-// FindPerson returns the person who has a name, an Actor or a web identity. It returns nil if there is none, or if a
-// user or an access key has that name. The error says that several people have the name.
+// FindPerson returns the one person whom name means; see PeopleNamed. Users and access keys take precedence: the result
+// is nil if one of them has the name, and also if nobody has it. An ambiguous name is an error.
 func (s *State) FindPerson(name string) (*Mark, error) {
 	if s.Identity(User, name) != nil || s.AccessKeyOwner(name) != nil {
 		return nil, nil
@@ -83,8 +83,8 @@ func (s *State) FindPerson(name string) (*Mark, error) {
 	return nil, invalid("Several people have signed in as %s. Name one of %q.", name, actorsOf(people))
 }
 
-// PeopleNamed returns all people who have a name, an Actor or a web identity, sorted by Actor. As for users, the case
-// of a name does not matter.
+// PeopleNamed searches the people who have signed in through an identity provider. name can be a person's present or
+// original name, in upper or lower case, or else the exact Actor or web identity. The result is sorted by Actor.
 func (s *State) PeopleNamed(name string) (people []Mark) {
 	if name == "" {
 		return nil
@@ -132,8 +132,8 @@ func (d *Directory) SetPersonDisabled(ctx context.Context, name string, disabled
 		case m.Disabled == disabled:
 			return nil
 		}
-		// Sessions that began until m.Time are invalid. Enabling moves the time too, because a gateway may have begun
-		// a session before it knew of the lock-out; but only to the last second, so that a new sign-in works at once.
+		// m.Time ends all sessions that began until then. Enabling advances it too, because a gateway may have begun
+		// a session before it knew of the lock-out. It stays a second behind, so that a new sign-in works at once.
 		lastSecond := tx.Now.Add(-time.Second)
 		if disabled {
 			m.Time = tx.Now

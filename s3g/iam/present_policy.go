@@ -68,9 +68,11 @@ func (d *Directory) PresentPolicy(ctx context.Context, text []byte, bound map[st
 	return d.withPresentNames(ctx, text, bound, authz.MaxPolicy-len(text))
 }
 
-// withPresentNames returns a policy whose principals have the names that they have now. bound maps the names in the
-// text to the entities that they meant when the policy was stored. The text may grow by spare bytes; a renamed user
-// whose new ARN does not fit is shown by its unique id.
+// withPresentNames updates the principals in a stored policy for display. If alice has been renamed to ann, the result
+// has ann's ARN. If alice has been deleted, it has her unique id.
+//
+// bound says what each name meant when the policy was stored, such as "id/AIDA…" for "user/alice". The text may grow by
+// spare bytes. If a new ARN does not fit, the unique id is shown instead.
 func (d *Directory) withPresentNames(
 	ctx context.Context, text []byte, bound map[string]string, spare int,
 ) ([]byte, error) {
@@ -134,7 +136,7 @@ func (s *State) userARN(entity string) string {
 
 // shown is Identity.shown with the present text of a role's trust policy.
 func (c *call) shown(i *Identity, complete bool) (fields, error) {
-	trust, err := c.dir.withPresentNames(c.ctx, []byte(i.Trust), i.Trusted, maxTrust-size(i.Trust))
+	trust, err := c.dir.withPresentNames(c.ctx, []byte(i.Trust), i.Trusted, maxTrust-policySize(i.Trust))
 	present := *i
 	present.Trust = string(trust)
 	return present.shown(complete), err

@@ -36,9 +36,9 @@ type Request struct {
 	Decision         authz.Decision
 	names            []string
 
-	budget     authz.Budget
-	granted    []*authz.Question // for confirmSender
-	hasChanged bool              // likewise
+	budget        authz.Budget
+	granted       []*authz.Question // for confirmSender
+	hasChangedIAM bool              // likewise
 }
 
 // Name adds a name for the audit log that is not among the parameters of IAM, such as that of a new access key.
@@ -65,9 +65,9 @@ func (r *Request) Names() []string {
 type call struct {
 	*Request
 	*Service
-	ctx   context.Context
-	state *State // for the decision and for operations that read; changes apply to the newest state
-	own   bool   // an operation of IAM itself: without UserName it is about the caller
+	ctx       context.Context
+	state     *State // for the decision and for operations that read; changes apply to the newest state
+	viaIAMAPI bool   // an operation of IAM itself: without UserName it is about the caller
 
 	alias string // as in authz.Question
 	web   *webIdentity
@@ -79,8 +79,7 @@ type operation func(c *call) (fields, error)
 // Serve executes a request and writes the response.
 func (s *Service) Serve(ctx context.Context, w http.ResponseWriter, r *Request) error {
 	name := r.Form.Get("Action")
-	// own marks a request to IAM's own API, in which a missing UserName means the caller.
-	c := &call{Request: r, Service: s, ctx: s.WithRequest(ctx, r), own: true}
+	c := &call{Request: r, Service: s, ctx: s.WithRequest(ctx, r), viaIAMAPI: true}
 	result, err := c.execute(name)
 	if err != nil {
 		WriteError(w, r.ID, r.Form.Get("Version"), err)
@@ -148,7 +147,7 @@ func (c *call) correctNames() {
 		if name == "" || c.state.Identity(kind, name) != nil {
 			continue
 		}
-		i := c.state.lower()[strings.ToLower(string(kind)+"/"+name)]
+		i := c.state.byLowerName()[strings.ToLower(string(kind)+"/"+name)]
 		if i != nil && !c.isExistingUser(parameter, name) { // a user without a document may have the exact spelling
 			c.Form.Set(parameter, i.Name)
 		}

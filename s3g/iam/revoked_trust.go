@@ -8,7 +8,8 @@ import (
 // denyEverybody is the statement of a trust policy that disables a role.
 const denyEverybody = `{"Action":"sts:*","Effect":"Deny","Principal":"*","Sid":"Revoked"}`
 
-// RevokedTrust returns a trust policy with the statement that disables its role, and whether it had that statement.
+// RevokedTrust adds a Deny for everybody to a trust policy, so that nobody can assume its role. wasRevoked reports
+// whether the policy had that statement already. Invalid JSON is returned unchanged.
 func RevokedTrust(trust string) (revoked string, wasRevoked bool) {
 	var fields map[string]json.RawMessage
 	if json.Unmarshal([]byte(trust), &fields) != nil {

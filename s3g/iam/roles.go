@@ -46,11 +46,11 @@ func createRole(c *call) (fields, error) {
 func (c *call) trust(parameter string) (document string, trusted map[string]string, err error) {
 	document, err = c.document(parameter, maxTrust, authz.ParseTrust)
 	if err == nil && !c.Open {
-		trusted, err = c.dir.Principals(c.ctx, parsed(document, authz.ParseTrust))
+		trusted, err = c.dir.Principals(c.ctx, parseOrDenyAll(document, authz.ParseTrust))
 	}
 	// Once a principal is deleted, the policy shows its unique id, which can be longer than its name. That text must
 	// also fit, so that clients can store it again.
-	if err == nil && size(document)+GrowthByUniqueIDs([]byte(document), trusted) > maxTrust {
+	if err == nil && policySize(document)+GrowthByUniqueIDs([]byte(document), trusted) > maxTrust {
 		err = limitExceeded("PolicySize", maxTrust)
 	}
 	return document, trusted, err

@@ -98,7 +98,7 @@ func TestLimitedKeysOfRoot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	limited := state.withKey(client.Credential{User: "admin", IAMVersion: 1}, key.ID, time.Now())
+	limited := state.callerForKey(client.Credential{User: "admin", IAMVersion: 1}, key.ID, time.Now())
 	for _, form := range [][]string{{"CreateAccessKey"}, {"CreateAccessKey", "UserName", "admin"}} {
 		if status, body := serve(t, s, Request{Caller: limited}, form...); status != 403 {
 			t.Errorf("%v: %d %s", form, status, body)
@@ -245,7 +245,7 @@ func TestStoredLimitsOfAccessKeys(t *testing.T) {
 		Content: []byte(`{"Name":"ann","Path":"/","KeyDetails":{"old":{"Expires":"2020-01-01T00:00:00Z"}}}`),
 	}}})
 	for id, valid := range map[string]bool{"old": false, "new": true} {
-		if c := s.withKey(client.Credential{User: "ann", IAMVersion: 1}, id, time.Now()); (c != nil) != valid {
+		if c := s.callerForKey(client.Credential{User: "ann", IAMVersion: 1}, id, time.Now()); (c != nil) != valid {
 			t.Errorf("the key %s is valid: %t", id, !valid)
 		}
 	}

@@ -62,9 +62,9 @@ func (t *token) followsMinIO() bool { return t.Kind == userSession || t.Kind == 
 
 // sealer encrypts session tokens, and derives the secrets of sessions from them.
 type sealer struct {
-	aead   cipher.AEAD
-	secret []byte
-	open   *memory.Cache[string, *token] // recently opened tokens
+	aead          cipher.AEAD
+	secret        []byte
+	unsealedCache *memory.Cache[string, *token] // recently opened tokens
 }
 
 const (
@@ -89,8 +89,8 @@ func newSealer(key []byte) (*sealer, error) {
 	if err != nil {
 		return nil, err
 	}
-	open := memory.NewCache[string, *token](openTokensBytes)
-	return &sealer{aead: aead, secret: derived[32:], open: open}, err
+	unsealedCache := memory.NewCache[string, *token](openTokensBytes)
+	return &sealer{aead: aead, secret: derived[32:], unsealedCache: unsealedCache}, nil
 }
 
 // seal returns the session token for t and the secret of its access key.
@@ -127,8 +127,7 @@ func (s *sealer) proof(secret string) []byte { return s.mac("proof of " + secret
 
 // unseal returns the content of a session token. The caller checks when it expires.
 func (s *sealer) unseal(sealed string) (*token, error) {
-	// s.open caches the tokens that were decrypted recently.
-	if t, ok := s.open.Get(sealed); ok {
+	if t, ok := s.unsealedCache.Get(sealed); ok {
 		return t, nil
 	}
 	if len(sealed) > maxToken {
@@ -152,9 +151,9 @@ func (s *sealer) unseal(sealed string) (*token, error) {
 	}
 	t.secret = s.secretOf(sealed)
 	if t.Policy != "" {
-		t.parsed = parsed(t.Policy, authz.ParseIdentity)
+		t.parsed = parseOrDenyAll(t.Policy, authz.ParseIdentity)
 	}
 	estimatedBytes := len(sealed) + 4*len(content) + memory.OfParsed(len(t.Policy)) // decoded JSON is larger
-	s.open.Add(strings.Clone(sealed), t, estimatedBytes)
+	s.unsealedCache.Add(strings.Clone(sealed), t, estimatedBytes)
 	return t, nil
 }

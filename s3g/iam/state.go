@@ -17,7 +17,7 @@ import (
 // State is a state of IAM. It never changes, and neither does anything that it returns.
 type State struct {
 	version, recovery uint64
-	read              time.Time
+	readAt            time.Time
 	root              *rootCredentials // nil: the root credentials are not known
 
 	identities map[string]*Identity // by kind/name
@@ -27,15 +27,16 @@ type State struct {
 	keys       map[string]*Identity // users by access key
 	callers    *sync.Map            // *Caller by kind/name
 
-	lower    func() map[string]*Identity // identities by kind/name in lower case
-	grantees func() map[string]*Identity // users of IAM by the canonical id in ACLs
+	byLowerName func() map[string]*Identity // identities by kind/name in lower case
+	grantees    func() map[string]*Identity // users of IAM by the canonical id in ACLs
 }
 
 func newState() *State {
 	none := func() map[string]*Identity { return nil }
 	return &State{
 		identities: map[string]*Identity{}, policies: map[string]*Policy{}, providers: map[string]*Provider{},
-		keys: map[string]*Identity{}, marks: map[string]Mark{}, callers: new(sync.Map), lower: none, grantees: none,
+		keys: map[string]*Identity{}, marks: map[string]Mark{}, callers: new(sync.Map),
+		byLowerName: none, grantees: none,
 	}
 }
 
@@ -74,7 +75,7 @@ func (s *State) with(c client.IAMChanges) *State {
 	}
 	// These two indexes are built only when they are first needed: identities by their names in lower case, and users
 	// of IAM by their ids in ACLs.
-	next.lower = sync.OnceValue(func() map[string]*Identity {
+	next.byLowerName = sync.OnceValue(func() map[string]*Identity {
 		all := make(map[string]*Identity, len(next.identities))
 		for name, i := range next.identities {
 			all[strings.ToLower(name)] = i
@@ -113,7 +114,7 @@ func (s *State) add(d client.IAMDocument) {
 	case policyKind:
 		p := new(Policy)
 		if json.Unmarshal(d.Content, p) == nil {
-			p.parsed = parsed(p.Document(), authz.ParseIdentity)
+			p.parsed = parseOrDenyAll(p.Document(), authz.ParseIdentity)
 			s.policies[name] = p
 		}
 	case providerKind:
@@ -139,31 +140,31 @@ func (s *State) addIdentity(kind Kind, d client.IAMDocument) {
 	}
 	i.Kind = kind
 	i.AccessKeys = d.Keys
-	i.Boundary = ownARN(i.Boundary)
+	i.Boundary = canonicalPolicyARN(i.Boundary)
 	s.root.endFormerKeys(i)
 	for n := range i.Attached {
-		i.Attached[n] = ownARN(i.Attached[n])
+		i.Attached[n] = canonicalPolicyARN(i.Attached[n])
 	}
 	for _, policy := range slices.Sorted(maps.Keys(i.Inline)) {
-		a := authz.Attached{Name: policy, Policy: parsed(i.Inline[policy], authz.ParseIdentity)}
+		a := authz.Attached{Name: policy, Policy: parseOrDenyAll(i.Inline[policy], authz.ParseIdentity)}
 		i.inline = append(i.inline, a)
 	}
 	for id, k := range i.AccessKeyDetails {
 		if k.Policy != "" {
-			k.parsed = parsed(k.Policy, authz.ParseIdentity)
+			k.parsed = parseOrDenyAll(k.Policy, authz.ParseIdentity)
 			i.AccessKeyDetails[id] = k
 		}
 	}
 	if i.Trust != "" {
-		i.trust = parsed(i.Trust, authz.ParseTrust)
+		i.trust = parseOrDenyAll(i.Trust, authz.ParseTrust)
 		i.trust.Bind(i.Trusted)
 	}
 	s.identities[d.Name] = i
 }
 
-// ownARN returns the one spelling of a policy's ARN that lookups accept. Stored users, groups and roles may name a
-// policy with another partition or account, because it was attached with such an ARN.
-func ownARN(policy string) string {
+// canonicalPolicyARN returns the one spelling of a policy's ARN that lookups accept. Stored users, groups and roles may
+// name a policy with another partition or account, because it was attached with such an ARN.
+func canonicalPolicyARN(policy string) string {
 	parts := strings.SplitN(policy, ":", 6) // arn:PARTITION:iam::ACCOUNT:RESOURCE
 	switch {
 	case len(parts) != 6:
@@ -174,8 +175,8 @@ func ownARN(policy string) string {
 	return arnPrefix + parts[5]
 }
 
-// parsed returns a stored policy, or one that denies everything if the text cannot be parsed.
-func parsed(text string, parse func([]byte) (*authz.Policy, error)) *authz.Policy {
+// parseOrDenyAll returns a stored policy, or one that denies everything if the text cannot be parsed.
+func parseOrDenyAll(text string, parse func([]byte) (*authz.Policy, error)) *authz.Policy {
 	p, err := parse([]byte(strings.TrimSpace(text))) // IAM accepts spaces around policies, and returns them
 	if err != nil {
 		return authz.Unreadable()

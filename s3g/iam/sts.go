@@ -50,8 +50,8 @@ func getCallerIdentity(c *call) (fields, error) {
 	return fields{{"UserId", c.Caller.ID}, {"Account", identity.AccountID}, {"Arn", c.Caller.ARN}}, nil
 }
 
-// seconds returns the parameter DurationSeconds, or the default if the request has none.
-func (c *call) seconds(defaultSeconds, maxSeconds int) (int, error) {
+// sessionSeconds returns the parameter DurationSeconds, or the default if the request has none.
+func (c *call) sessionSeconds(defaultSeconds, maxSeconds int) (int, error) {
 	v := c.Form.Get("DurationSeconds")
 	if v == "" {
 		return min(defaultSeconds, maxSeconds), nil
@@ -96,7 +96,7 @@ func (c *call) readSessionPolicies(t *token) error {
 // defaultSeconds, unless the request has DurationSeconds, which can be up to maxSeconds. It does not outlast the access
 // key that begins it.
 func (c *call) issueCredentials(t *token, defaultSeconds, maxSeconds int) (fields, error) {
-	seconds, err := c.seconds(defaultSeconds, maxSeconds)
+	seconds, err := c.sessionSeconds(defaultSeconds, maxSeconds)
 	if err != nil {
 		return nil, err
 	}
@@ -217,8 +217,8 @@ func (c *call) roleARN() string {
 	return arn
 }
 
-// assumeRole begins a session of a role. Without a role it is one of the caller, as in MinIO,
-// whose clients send no role or one that is not an ARN of AWS.
+// assumeRole begins a session of a role. MinIO's clients name no real role. As on MinIO, they get a session with the
+// caller's own rights.
 func assumeRole(c *call) (fields, error) {
 	if err := c.requireSigned(); err != nil {
 		return nil, err
@@ -311,7 +311,7 @@ func assumeRoleWithWebIdentity(c *call) (fields, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.withWebIdentity(provider, raw); err != nil {
+	if err := c.authenticateWebIdentity(provider, raw); err != nil {
 		return nil, err
 	}
 	begin := c.assumeWebRole
@@ -389,8 +389,8 @@ func (c *call) providerOf(raw string) (*Provider, error) {
 	return nil, invalidToken("No OpenIDConnect provider found in your account for %s", iss)
 }
 
-// withWebIdentity verifies a token of an identity provider and makes its user the caller.
-func (c *call) withWebIdentity(provider *Provider, raw string) error {
+// authenticateWebIdentity verifies a token of an identity provider and makes its user the caller.
+func (c *call) authenticateWebIdentity(provider *Provider, raw string) error {
 	claims, id, err := c.oidc.verify(c.ctx, provider, raw)
 	if err != nil {
 		return err

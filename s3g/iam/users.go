@@ -85,7 +85,7 @@ func getUser(c *call) (fields, error) {
 	byRoot := c.Caller != nil && c.Caller.isRoot()
 	// Root is not a stored user and has no date of creation, so the time when the state was read stands in for it.
 	if byRoot && c.Form.Get("UserName") == "" {
-		shown := fields{{"Path", "/"}, {"UserId", c.Caller.ID}, {"Arn", c.Caller.ARN}, {"CreateDate", c.state.read}}
+		shown := fields{{"Path", "/"}, {"UserId", c.Caller.ID}, {"Arn", c.Caller.ARN}, {"CreateDate", c.state.readAt}}
 		return fields{{"User", shown}}, nil
 	}
 	u, err := c.identity(c.state, User)

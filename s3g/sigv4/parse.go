@@ -94,15 +94,15 @@ func ParseQueryAPI(r *http.Request, now time.Time, bodyHash string) (Auth, error
 // which has the hash of the body for requests to IAM and STS, and is empty for S3.
 func parse(r *http.Request, now time.Time, base Auth) (Auth, error) {
 	header := r.Header.Get("Authorization")
-	query := querySigned(r.URL.RawQuery)
+	presigned := presignedKind(r.URL.RawQuery)
 	switch {
-	case header != "" && query != Anonymous:
+	case header != "" && presigned != Anonymous:
 		return Auth{}, s3err.Argument("Authorization",
 			header, "Only one auth mechanism allowed; only the X-Amz-Algorithm query parameter, "+
 				"Signature query string parameter or the Authorization header should be specified")
-	case query == QueryV4:
+	case presigned == QueryV4:
 		return parseQueryV4(r, now, base)
-	case query == QueryV2:
+	case presigned == QueryV2:
 		return parseQueryV2(r, now)
 	case header == "":
 		return Auth{}, nil
@@ -110,9 +110,9 @@ func parse(r *http.Request, now time.Time, base Auth) (Auth, error) {
 	return parseHeader(r, header, now, base)
 }
 
-// querySigned finds the parameters of presigned URLs. It decodes only names with escapes, which
-// most requests do not have.
-func querySigned(raw string) Kind {
+// presignedKind tells by a raw query whether the URL is presigned: QueryV4, QueryV2 or Anonymous. Version 4 wins if
+// there are parameters of both. To save time, only names with escapes are decoded.
+func presignedKind(raw string) Kind {
 	kind := Anonymous
 	for raw != "" {
 		var pair string

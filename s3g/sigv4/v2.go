@@ -107,7 +107,7 @@ func (a Auth) pathFormsV2(u *url.URL) []string {
 	return forms
 }
 
-// stringToSignV2 returns the text that version 2 signs.
+// stringToSignV2 returns the text that version 2 signs. With keepEmpty, `?uploads=` keeps its equals sign.
 func (a Auth) stringToSignV2(r *http.Request, path string, keepEmpty bool) string {
 	date := r.Header.Get("Date")
 	switch {
@@ -135,9 +135,9 @@ func (a Auth) stringToSignV2(r *http.Request, path string, keepEmpty bool) strin
 	return b.String()
 }
 
-// withQueryHeaders returns the headers of r with those in its query, where presigned URLs have
-// the signed headers. Adding such a parameter to a presigned URL, in any case, invalidates the
-// signature. The escapes in the query have been checked.
+// withQueryHeaders returns the headers that a presigned URL of version 2 signs. These are the real headers of r, plus
+// parameters such as x-amz-acl=private. A real header takes precedence. "X-AMZ-ACL" counts too, so nobody can add such
+// a parameter without invalidating the signature.
 func withQueryHeaders(r *http.Request) http.Header {
 	h := r.Header.Clone()
 	for pair := range strings.SplitSeq(r.URL.RawQuery, "&") {

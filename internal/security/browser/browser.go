@@ -21,9 +21,10 @@ import (
 // not remove it. Programs do not send it.
 func Sends(h http.Header) bool { return h["Accept-Language"] != nil || h["Sec-Fetch-Site"] != nil }
 
-// Page returns the origin of the page on the internet that made a browser send the request to host, "null"
-// if the browser does not name it. It returns "" for all other requests: those of programs and of people,
-// and those of pages from host, from this machine or from the local network.
+// Page detects a request to host that a foreign website has made a browser send. It returns the site's origin, such as
+// "https://example.com", or "null" if the browser hides it.
+//
+// It returns "" for requests of programs and of people, and for pages on host, this machine or the local network.
 func Page(h http.Header, host string) string {
 	site := h.Get("Sec-Fetch-Site")
 	page := cmp.Or(h.Get("Origin"), h.Get("Referer"))
@@ -43,9 +44,9 @@ func Page(h http.Header, host string) string {
 	return u.Scheme + "://" + u.Host
 }
 
-// RefuseHost protects against DNS rebinding, in which a website points its own host name at this server. It returns the
-// reason for a refusal if a browser has sent the request for a public host name that is neither in known nor below a
-// domain in it. It returns "" for all other requests.
+// RefuseHost protects against DNS rebinding, in which a website points its own host name at this server. A browser may
+// use a public host name only if it is in known, or below a domain in known. The result is the reason for a refusal, or
+// "" if the request is fine.
 func RefuseHost(h http.Header, host string, known []string) string {
 	name := hostname(host)
 	if _, err := netip.ParseAddr(name); err == nil {

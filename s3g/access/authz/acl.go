@@ -15,8 +15,8 @@ const (
 	WriteACP    = "WRITE_ACP"
 )
 
-// Permission reports whether ACLs can grant p.
-func Permission(p string) bool {
+// IsPermission reports whether ACLs can grant p.
+func IsPermission(p string) bool {
 	switch p {
 	case FullControl, Read, Write, ReadACP, WriteACP:
 		return true
@@ -24,8 +24,8 @@ func Permission(p string) bool {
 	return false
 }
 
-// Group reports whether ACLs can grant permissions to the group uri.
-func Group(uri string) bool {
+// IsGroup reports whether ACLs can grant permissions to the group uri.
+func IsGroup(uri string) bool {
 	return uri == identity.AllUsers || uri == identity.AuthenticatedUsers || uri == identity.LogDelivery
 }
 

@@ -51,7 +51,7 @@ func searchSteps(p, s string) int {
 	case strings.Count(p, star) < 2:
 		// With at most one *, only the start and the end of s are compared, and the size of policies limits that work.
 		return 0
-	case strings.Contains(p, question):
+	case strings.Contains(p, questionMark):
 		// The first factor counts the characters. The second is the cost of each: cutThrough shifts a bit set as long
 		// as p.
 		return (stepsPerValue + len(p) + len(s)) * (stepsPerMark + len(p)/stepsPerMark)

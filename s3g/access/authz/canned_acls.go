@@ -3,7 +3,7 @@ package authz
 import "github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 
 // cannedACLs defines the grants of AWS's canned ACLs, without the owner's FULL_CONTROL. The ID
-// bucketOwner stands for the owner of the bucket that the object is in.
+// bucketOwnerPlaceholder stands for the owner of the bucket that the object is in.
 var cannedACLs = map[string][]Grant{
 	"private":            nil,
 	"public-read":        {{URI: identity.AllUsers, Permission: Read}},
@@ -12,11 +12,11 @@ var cannedACLs = map[string][]Grant{
 	"aws-exec-read":      {{ID: awsExec, Permission: Read}},
 	"log-delivery-write": {{URI: identity.LogDelivery, Permission: Write},
 		{URI: identity.LogDelivery, Permission: ReadACP}},
-	"bucket-owner-read":         {{ID: bucketOwner, Permission: Read}},
-	"bucket-owner-full-control": {{ID: bucketOwner, Permission: FullControl}},
+	"bucket-owner-read":         {{ID: bucketOwnerPlaceholder, Permission: Read}},
+	"bucket-owner-full-control": {{ID: bucketOwnerPlaceholder, Permission: FullControl}},
 }
 
-const bucketOwner = "bucket-owner"
+const bucketOwnerPlaceholder = "bucket-owner"
 
 // Canned returns the grants of a canned ACL, and false if the name is unknown. owner and bucketOwnerID are canonical
 // ids. The latter is "" for the ACL of a bucket.
@@ -27,8 +27,8 @@ func Canned(name, owner, bucketOwnerID string) ([]Grant, bool) {
 	}
 	grants := []Grant{{ID: owner, Permission: FullControl}}
 	for _, g := range more {
-		// The table has a placeholder for the bucket's owner, who needs no second grant if it also owns the resource.
-		if g.ID == bucketOwner {
+		// The bucket's owner needs no second grant if it also owns the resource.
+		if g.ID == bucketOwnerPlaceholder {
 			if bucketOwnerID == "" || bucketOwnerID == owner {
 				continue
 			}

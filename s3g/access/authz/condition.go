@@ -75,7 +75,7 @@ var negations = map[string]string{
 
 // parseConditions reads the value of Condition, which has the form {OPERATOR: {KEY: VALUES}}. Each key becomes one
 // condition.
-func parseConditions(n *node, l language, variables bool) ([]condition, error) {
+func parseConditions(n *node, l language, hasVariables bool) ([]condition, error) {
 	if n.kind != jsonObject {
 		return nil, malformed("Invalid policy syntax.")
 	}
@@ -90,7 +90,7 @@ func parseConditions(n *node, l language, variables bool) ([]condition, error) {
 		}
 		for _, kv := range f.value.fields {
 			c := withOperator
-			err := c.read(&kv, l, variables)
+			err := c.read(&kv, l, hasVariables)
 			if err == nil && l.minio {
 				err = c.asOnMinIO(f.name, kv.name)
 			}
@@ -127,9 +127,9 @@ func parseOperator(name string) (c condition, ok bool) {
 }
 
 // read sets the key and the values of c from a field such as "s3:prefix": ["a/", "b/"].
-func (c *condition) read(kv *field, l language, variables bool) error {
+func (c *condition) read(kv *field, l language, hasVariables bool) error {
 	c.key = strings.ToLower(kv.name)
-	ofAnyService := l.iam && strings.Contains(c.key, ":") // policies of IAM are not limited to the keys of S3
+	ofAnyService := l.ofIAM && strings.Contains(c.key, ":") // policies of IAM are not limited to the keys of S3
 	if !knownKey(c.key) && !ofAnyService {
 		return malformed("Policy has an invalid condition key")
 	}
@@ -138,7 +138,7 @@ func (c *condition) read(kv *field, l language, variables bool) error {
 		return malformed("Invalid policy syntax.")
 	}
 	for _, v := range values {
-		p := newPattern(v, c.op.wild, variables)
+		p := newPattern(v, c.op.wild, hasVariables)
 		checkable := c.op.check != nil && len(p.vars) == 0 // variables get their values only in a request
 		if checkable && !c.op.check(v) {
 			return malformed("Invalid value %q for the condition key %s", v, kv.name)

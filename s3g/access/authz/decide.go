@@ -63,22 +63,22 @@ type Question struct {
 	ConditionKeys ConditionKeys
 	Budget        *Budget // of the request; nil: the question has its own
 
-	someRequest bool   // the question is that of MayBeAllowed
-	prefix      string // the argument of MayBeAllowed
-	private     bool   // public statements of the bucket policy do not count
-	own         Budget
-	action      string // in lower case, once it is needed
-	arn         string // likewise
+	someRequest        bool   // the question is that of MayBeAllowed
+	prefix             string // the argument of MayBeAllowed
+	ignorePublicPolicy bool   // public statements of the bucket policy do not count
+	own                Budget
+	cachedAction       string // in lower case, once it is needed
+	cachedARN          string // likewise
 }
 
 func (q *Question) resourceARN() string {
 	if q.ARN != "" {
 		return q.ARN
 	}
-	if q.arn == "" {
-		q.arn = bucketARN + q.Resource()
+	if q.cachedARN == "" {
+		q.cachedARN = bucketARN + q.Resource()
 	}
-	return q.arn
+	return q.cachedARN
 }
 
 // Resource returns the resource as in an ARN: bucket or bucket/key.

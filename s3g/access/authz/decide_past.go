@@ -32,7 +32,7 @@ func (q *Question) decidePast() Decision {
 	// Ask the same question about the present, without public rights and without the object's grants to others.
 	present := *q
 	present.Past = nil
-	present.private = true
+	present.ignorePublicPolicy = true
 	present.Bucket.IgnorePublicACLs = true
 	if q.Object != nil {
 		owners := []string{identity.CanonicalID(q.Object.Owner), identity.CanonicalID(q.Bucket.Owner)}
@@ -105,9 +105,8 @@ func (q Question) ofVersions() *Question {
 	q.Action = action
 	// Without the alias, statements in MinIO's language would be asked about the action on the current version.
 	q.Alias = action
-	// These were cached for the old action and key.
-	q.action = ""
-	q.arn = ""
+	q.cachedAction = ""
+	q.cachedARN = ""
 	return &q
 }
 
@@ -119,7 +118,7 @@ func (q Question) deniedIn(folder string) bool {
 	}
 	spelled := q
 	spelled.Key = folder + q.Key
-	spelled.arn = "" // was cached for the old key
+	spelled.cachedARN = "" // was cached for the old key
 	return q.Denied() || spelled.Denied()
 }
 

@@ -75,7 +75,7 @@ func (s *statement) matchesResource(q *Question, p, resource string) bool {
 // mayMatchBelow reports whether an expanded pattern may match a name that begins with folder.
 func mayMatchBelow(p, folder string) bool {
 	start, _, _ := strings.Cut(p, star)
-	start, _, _ = strings.Cut(start, question)
+	start, _, _ = strings.Cut(start, questionMark)
 	if strings.HasPrefix(start, folder) { // "a/b*" for the folder "a/"
 		return true
 	}

@@ -21,8 +21,8 @@ func (s *statement) public() bool {
 	return !slices.ContainsFunc(s.conditions, condition.narrows)
 }
 
-// narrowing are the condition keys that make a statement non-public if they are limited to fixed values.
-var narrowing = []string{
+// narrowingKeys are the condition keys that make a statement non-public if they are limited to fixed values.
+var narrowingKeys = []string{
 	"aws:principalorgid", "aws:principalarn", "aws:principalaccount", "aws:sourcearn", "aws:sourcevpc",
 	"aws:sourcevpce", "aws:sourceowner", "aws:sourceaccount", "aws:userid", "aws:username",
 	"s3:x-amz-server-side-encryption-aws-kms-key-id", "s3:dataaccesspointarn", "s3:dataaccesspointaccount",
@@ -43,7 +43,7 @@ func (c condition) narrows() bool {
 			if n, ok := network(v); !ok || wide(n) {
 				return false
 			}
-		case !slices.Contains(narrowing, c.key) || !isFixed:
+		case !slices.Contains(narrowingKeys, c.key) || !isFixed:
 			return false
 		}
 	}

@@ -82,7 +82,7 @@ func (p *Policy) CheckDenials() error {
 			return malformed("The resource %s names nothing, so the Deny would have no effect", bucketARN)
 		}
 		for _, c := range s.conditions {
-			if s.available(withoutTagName(c.key)) {
+			if s.canHaveKey(withoutTagName(c.key)) {
 				continue
 			}
 			holdsWithoutKey := c.holds(&Question{ConditionKeys: noKeys{}}, s.allow) // such as StringNotEquals
@@ -110,9 +110,9 @@ type noKeys struct{}
 // Values implements ConditionKeys.
 func (noKeys) Values(string) []string { return nil }
 
-// available reports whether the condition key can have a value in some request that the statement covers. Keys of other
-// services, such as identity providers, are always available.
-func (s *statement) available(key string) bool {
+// canHaveKey reports whether some request that the statement covers has a value for the condition key. For keys of
+// other services, such as identity providers, it assumes so.
+func (s *statement) canHaveKey(key string) bool {
 	service, _, _ := strings.Cut(key, ":")
 	onlyS3Actions := !s.notAction && trueForAll(s.actions, func(a string) bool { return strings.HasPrefix(a, "s3:") })
 	inBucketPolicy := !s.wholeARN

@@ -40,8 +40,9 @@ func (q *Question) listingOfKey() *Question {
 	}
 }
 
-// allowedOnMinIO reports whether the action would be allowed on an object without tags and ACL, and a statement in
-// MinIO's language grants it. MinIO answers 404 to such callers, and its policy "readonly" has no right to list.
+// allowedOnMinIO reports whether MinIO would tell the caller that the object is missing. Unlike AWS, MinIO does not
+// require the right to list for that. It is enough that the action would be allowed if the object existed, without tags
+// and ACL. The Allow must be in MinIO's language, like that of the policy "readonly".
 func (q *Question) allowedOnMinIO() bool {
 	existing := *q
 	existing.Object = &Object{}

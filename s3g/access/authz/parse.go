@@ -26,7 +26,7 @@ type language struct {
 	bucket     string // of a bucket policy; "": resources are not checked
 	principals bool   // statements name principals
 	resources  bool   // statements name resources
-	iam        bool   // actions, resources and condition keys of all services
+	ofIAM      bool   // actions, resources and condition keys of all services
 	minio      bool   // with MinIO's meaning
 }
 
@@ -49,13 +49,13 @@ func CheckSize(bytes int) error {
 
 // ParseIdentity parses a policy for users, groups and roles. The error is a *Malformed.
 func ParseIdentity(text []byte) (*Policy, error) {
-	return parse(text, language{resources: true, iam: true})
+	return parse(text, language{resources: true, ofIAM: true})
 }
 
 // ParseTrust parses the trust policy of a role, which says who may assume it. The error is a
 // *Malformed.
 func ParseTrust(text []byte) (*Policy, error) {
-	return parse(text, language{principals: true, iam: true})
+	return parse(text, language{principals: true, ofIAM: true})
 }
 
 func parse(text []byte, l language) (*Policy, error) {
@@ -119,14 +119,14 @@ func parsePolicy(doc *node, l language) (*Policy, error) {
 	return p, nil
 }
 
-// parseStatement parses and checks one statement. variables says whether the policy's version has ${…} variables.
-func parseStatement(n *node, l language, variables bool) (statement, error) {
-	s := statement{wholeARN: l.iam, minio: l.minio}
+// parseStatement parses and checks one statement. hasVariables says whether the policy's version has ${…} variables.
+func parseStatement(n *node, l language, hasVariables bool) (statement, error) {
+	s := statement{wholeARN: l.ofIAM, minio: l.minio}
 	if n.kind != jsonObject {
 		return s, malformed("Invalid policy syntax.")
 	}
 	for i := range n.fields {
-		if err := s.field(&n.fields[i], l, variables); err != nil {
+		if err := s.parseElement(&n.fields[i], l, hasVariables); err != nil {
 			return s, err
 		}
 	}
@@ -136,7 +136,7 @@ func parseStatement(n *node, l language, variables bool) (statement, error) {
 	if s.allow && s.notPrincipal {
 		return s, malformed("Allow with NotPrincipal is not allowed.")
 	}
-	inMinIOIdentityPolicy := l.minio && l.iam
+	inMinIOIdentityPolicy := l.minio && l.ofIAM
 	deniesActions := !s.allow && !s.notAction
 	deniesEverything := deniesActions && slices.Contains(s.actions, star)
 	if inMinIOIdentityPolicy && deniesEverything {
@@ -161,7 +161,7 @@ func (s *statement) checkElements(n *node, l language) error {
 		{name: "Principal", negation: "NotPrincipal", prohibited: !l.principals},
 		{name: "Action", negation: "NotAction"},
 		// As on MinIO, a statement that has only actions of the admin API needs no Resource.
-		{name: "Resource", negation: "NotResource", prohibited: !l.resources, optional: l.iam && s.administers()},
+		{name: "Resource", negation: "NotResource", prohibited: !l.resources, optional: l.ofIAM && s.administers()},
 	} {
 		plain := n.get(element.name) != nil
 		negated := n.get(element.negation) != nil
@@ -191,8 +191,8 @@ func (s *statement) administers() bool {
 	})
 }
 
-// field parses one element of a statement into s.
-func (s *statement) field(f *field, l language, variables bool) (err error) {
+// parseElement parses one element of a statement into s.
+func (s *statement) parseElement(f *field, l language, hasVariables bool) (err error) {
 	switch f.name {
 	case "Sid":
 		if f.value.kind != jsonString {
@@ -213,9 +213,9 @@ func (s *statement) field(f *field, l language, variables bool) (err error) {
 		err = s.parseActions(&f.value, l)
 	case "Resource", "NotResource":
 		s.notResource = f.name == "NotResource"
-		err = s.parseResources(&f.value, l, variables)
+		err = s.parseResources(&f.value, l, hasVariables)
 	case "Condition":
-		s.conditions, err = parseConditions(&f.value, l, variables)
+		s.conditions, err = parseConditions(&f.value, l, hasVariables)
 	default:
 		err = malformed("Unknown field %s", f.name)
 	}
@@ -231,11 +231,11 @@ func (s *statement) parseActions(n *node, l language) error {
 	for _, v := range values {
 		v = strings.ToLower(v)
 		namesService := v == "*" || strings.Index(v, ":") > 0
-		if l.iam && !namesService {
+		if l.ofIAM && !namesService {
 			return malformed("Actions/Conditions must be prefaced by a vendor, e.g., iam, sdb, ec2, etc.")
 		}
 		// Only a bucket policy in AWS's language is limited to known actions.
-		strict := !l.iam && !l.minio
+		strict := !l.ofIAM && !l.minio
 		if strict && !s.acceptsAction(v) {
 			return malformed("Policy has invalid action")
 		}
@@ -255,13 +255,13 @@ func (s *statement) acceptsAction(action string) bool {
 }
 
 // parseResources parses the value of Resource or NotResource into s.resources.
-func (s *statement) parseResources(n *node, l language, variables bool) error {
+func (s *statement) parseResources(n *node, l language, hasVariables bool) error {
 	values, ok := n.strings()
 	if !ok {
 		return malformed("Policy has invalid resource")
 	}
 	normalize := l.bucketPolicyResource
-	if l.iam {
+	if l.ofIAM {
 		normalize = identityPolicyResource
 	}
 	for _, v := range values {
@@ -269,7 +269,7 @@ func (s *statement) parseResources(n *node, l language, variables bool) error {
 		if err != nil {
 			return err
 		}
-		s.resources = append(s.resources, newPattern(resource, withWildcards, variables))
+		s.resources = append(s.resources, newPattern(resource, withWildcards, hasVariables))
 	}
 	return nil
 }
@@ -358,7 +358,7 @@ func isIneffective(action string) bool {
 
 // unexpanded returns the source of a pattern without variables.
 func unexpanded(p string) string {
-	return strings.NewReplacer(star, "*", question, "?").Replace(p)
+	return strings.NewReplacer(star, "*", questionMark, "?").Replace(p)
 }
 
 // CheckSids returns an error if two statements have the same Sid. IAM refuses such policies.

@@ -128,10 +128,10 @@ func (s *statement) has(q *Question, action string) bool {
 }
 
 func (s *statement) hasAction(q *Question) bool {
-	if q.action == "" {
-		q.action = strings.ToLower(q.Action)
+	if q.cachedAction == "" {
+		q.cachedAction = strings.ToLower(q.Action)
 	}
-	return slices.ContainsFunc(s.actions, func(p string) bool { return q.match(p, q.action) })
+	return slices.ContainsFunc(s.actions, func(p string) bool { return q.match(p, q.cachedAction) })
 }
 
 // coversResource reports whether the resource is among those in Resource, or is not among those
@@ -188,7 +188,7 @@ func (p *Policy) find(q *Question) (allow *statement, how naming) {
 			continue
 		}
 		// Questions about the history of a bucket ignore what is allowed to the public.
-		if q.private && s.public() {
+		if q.ignorePublicPolicy && s.public() {
 			continue
 		}
 		ok, by := s.matches(q)

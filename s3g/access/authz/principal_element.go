@@ -72,10 +72,10 @@ func userNamed(name string) Entity {
 
 // principals are the callers that a statement applies to.
 type principals struct {
-	everybody bool
-	account   bool // the root user; an Allow leaves the decision about others to the identity policies
-	entities  []Entity
-	own       []Entity // those that are named as belonging to this account
+	everybody     bool
+	account       bool // the root user; an Allow leaves the decision about others to the identity policies
+	entities      []Entity
+	ofThisAccount []Entity // those that are named as belonging to this account
 }
 
 // ErrPrincipal is the error for an invalid principal, such as a user of this account that does not exist.
@@ -139,9 +139,9 @@ func (p *principals) addAWS(value string) error {
 		return ErrPrincipal
 	case isEntity:
 		p.entities = append(p.entities, e)
-		// p.own lists the entities of this account, which must exist when the policy is stored.
+		// Entities of this account must exist when the policy is stored.
 		if arn, _ := parseARN(value); arn.account == "" || arn.account == identity.AccountID {
-			p.own = append(p.own, e)
+			p.ofThisAccount = append(p.ofThisAccount, e)
 		}
 	case account == identity.AccountID:
 		p.account = true
@@ -152,7 +152,7 @@ func (p *principals) addAWS(value string) error {
 		return ErrPrincipal
 	default:
 		p.entities = append(p.entities, userNamed(value))
-		p.own = append(p.own, userNamed(value))
+		p.ofThisAccount = append(p.ofThisAccount, userNamed(value))
 	}
 	return nil
 }
@@ -251,15 +251,16 @@ func (p *Policy) Entities() map[Entity]bool {
 		for _, e := range who.entities {
 			switch e.Kind {
 			case User, CanonicalUser, Role, RoleSession:
-				all[e] = all[e] || slices.Contains(who.own, e)
+				all[e] = all[e] || slices.Contains(who.ofThisAccount, e)
 			}
 		}
 	}
 	return all
 }
 
-// Bind replaces entities in a policy that was just parsed by those which they meant when the policy was stored.
-// ids maps the text of an entity, such as "user/alice", to that of its replacement, such as "id/AIDA…".
+// Bind replaces the names in the policy's principals by permanent ids, so that a new user "alice" does not inherit the
+// rights of a deleted one. ids was stored with the policy, and maps "user/alice" to "id/AIDA…". Call Bind right after
+// parsing.
 func (p *Policy) Bind(ids map[string]string) {
 	for i := range p.statements {
 		who := p.statements[i].principals

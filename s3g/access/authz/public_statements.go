@@ -7,9 +7,11 @@ import (
 	"strings"
 )
 
-// SetPublicRights returns a bucket policy that gives everyone the rights below a prefix, in place of those that the
-// document gives for this prefix. Empty rights also make longer prefixes private. Statements that deny, name users or
-// have other conditions than a prefix stay as they are. The result is nil if no statement is left.
+// SetPublicRights edits a bucket policy so that everyone has the given rights below a prefix. They replace the public
+// rights that the prefix had. Empty rights make the prefix private, with everything below it.
+//
+// A statement stays as it is if it denies, names users, or has a condition other than a prefix. The result is nil if no
+// statement is left.
 func SetPublicRights(document []byte, bucket, prefix string, rights Rights) ([]byte, error) {
 	p, err := splitPolicy(document)
 	if err != nil {
@@ -137,9 +139,9 @@ func (s *minioStatement) hasObjects() bool {
 	return slices.ContainsFunc(s.Resource, func(resource string) bool { return strings.ContainsAny(resource, "/*") })
 }
 
-// removeBucketActions cleans up the public actions on the bucket itself. s3:GetBucketLocation and
-// s3:ListBucketMultipartUploads only accompany public folders, and are removed unless a remaining folder needs them. If
-// all is set, other actions on the bucket, such as listing it, are removed too.
+// removeBucketActions removes public actions on the bucket itself, after a folder has lost its public rights. Normally
+// only two helper actions go: s3:GetBucketLocation and s3:ListBucketMultipartUploads. Each stays if another public
+// folder still needs it. With all, the other actions on the bucket go too, such as listing it.
 func (p *editedPolicy) removeBucketActions(arn string, all bool) {
 	needed := map[string]bool{
 		locateBucket: slices.ContainsFunc(p.public, (*minioStatement).hasObjects),
@@ -154,8 +156,8 @@ func (p *editedPolicy) removeBucketActions(arn string, all bool) {
 		switch {
 		case !s.hasObjects():
 			s.Action = slices.DeleteFunc(s.Action, func(action string) bool {
-				isNeeded, accompanies := needed[action]
-				removable := all || accompanies
+				isNeeded, isHelperAction := needed[action]
+				removable := all || isHelperAction
 				return removable && !isNeeded
 			})
 		case all:

@@ -25,7 +25,7 @@ func (q Question) MayBeAllowed(prefix string) bool {
 func (c *condition) holdsForSomeRequest(q *Question, allow bool) bool {
 	requiresPrefix := c.key == "s3:prefix" && c.requiresMatch()
 	switch {
-	case strings.HasPrefix(c.key, "aws:") && slices.Contains(narrowing, c.key):
+	case strings.HasPrefix(c.key, "aws:") && slices.Contains(narrowingKeys, c.key):
 		// Keys such as aws:username are the same in all requests of the caller, so the exact answer is known.
 		return c.holdsFor(q.ConditionKeys.Values(c.key), q, allow)
 	case allow && requiresPrefix:
@@ -43,7 +43,7 @@ func (p pattern) differsByRequest() bool {
 	return slices.ContainsFunc(p.vars, func(v variable) bool {
 		name := strings.TrimPrefix(v.name, MinIOKey)
 		isOfRequest := strings.HasPrefix(name, "aws:") || strings.HasPrefix(name, "s3:")
-		isOfCaller := slices.Contains(narrowing, name) || strings.HasPrefix(name, "aws:principal")
+		isOfCaller := slices.Contains(narrowingKeys, name) || strings.HasPrefix(name, "aws:principal")
 		return isOfRequest && !isOfCaller
 	})
 }

@@ -10,11 +10,11 @@ import (
 // The wildcards in an expanded pattern. These bytes never occur in UTF-8, so the value of a
 // variable is never mistaken for a wildcard.
 const (
-	star     = "\xff" // *
-	question = "\xfe" // ?
+	star         = "\xff" // *
+	questionMark = "\xfe" // ?
 )
 
-var wildcards = strings.NewReplacer("*", star, "?", question)
+var wildcards = strings.NewReplacer("*", star, "?", questionMark)
 
 // pattern is text with wildcards and policy variables.
 type pattern struct {
@@ -134,7 +134,7 @@ func match(p, s string) bool {
 // cutStart returns s without the characters at its start that part, which has no *, matches.
 func cutStart(s, part string) (string, bool) {
 	for part != "" {
-		literal, rest, hasQuestionMark := strings.Cut(part, question)
+		literal, rest, hasQuestionMark := strings.Cut(part, questionMark)
 		after, ok := strings.CutPrefix(s, literal)
 		tooShort := hasQuestionMark && after == ""
 		if !ok || tooShort {
@@ -153,7 +153,7 @@ func cutStart(s, part string) (string, bool) {
 // cutEnd returns s without the characters at its end that part matches, and whether it matches. part can have ?, but no
 // *.
 func cutEnd(s, part string) (string, bool) {
-	if !strings.Contains(part, question) {
+	if !strings.Contains(part, questionMark) {
 		return strings.CutSuffix(s, part)
 	}
 	// A ? matches a character of any width, so the start of the suffix is found by counting characters.
@@ -169,14 +169,14 @@ func cutEnd(s, part string) (string, bool) {
 // cutThrough finds the first match of part in s, and returns the text after it. part may have the wildcard ?, but no *.
 // For example, s = "abcde" and part = "b?" give "de".
 func cutThrough(s, part string) (string, bool) {
-	if !strings.Contains(part, question) {
+	if !strings.Contains(part, questionMark) {
 		_, after, ok := strings.Cut(s, part)
 		return after, ok
 	}
 	// This is the algorithm Shift-And. Bit n of found says that the text so far ends with the first n+1 characters of
 	// part.
 	masks, length := positionMasks(part)
-	anyChar := masks[question] // the mask of the characters that part does not have
+	anyChar := masks[questionMark] // the mask of the characters that part does not have
 	found := new(big.Int)
 	for s != "" {
 		_, n := utf8.DecodeRuneInString(s)
@@ -204,7 +204,7 @@ func positionMasks(part string) (masks map[string]*big.Int, length int) {
 		mask := cmp.Or(masks[char], new(big.Int))
 		masks[char] = mask.SetBit(mask, length, 1)
 	}
-	anyChar := masks[question] // every character matches at these positions
+	anyChar := masks[questionMark] // every character matches at these positions
 	for _, mask := range masks {
 		mask.Or(mask, anyChar)
 	}

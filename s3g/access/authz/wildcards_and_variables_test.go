@@ -23,7 +23,7 @@ func matchesSlowly(p, s string) bool {
 		return matchesSlowly(p[1:], s)
 	case s == "":
 		return false
-	case p[:1] == question:
+	case p[:1] == questionMark:
 		return matchesSlowly(p[1:], s[width(s):])
 	}
 	return p[0] == s[0] && matchesSlowly(p[1:], s[1:])

@@ -155,7 +155,8 @@ func (b *Brake) addOwner(s sender) {
 	b.owners.Add(s.detached(), struct{}{})
 }
 
-// enter adds a request to the sender's queue. queue is nil if the sender need not wait, or if too many requests wait.
+// enter decides how long the answer to a sender is delayed, and counts the request as waiting. The caller sleeps, and
+// then passes queue to leave. queue is nil if there is no delay: the sender is not guessing, or too many requests wait.
 func (b *Brake) enter(s sender) (queue *guesses, wait time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

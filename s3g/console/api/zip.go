@@ -92,7 +92,7 @@ func (c *Service) planArchive(r *request.Request, on *request.Resource, form url
 	}
 	a := &archive{folder: form.Get("folder")}
 	for _, key := range form["key"] {
-		o, err := c.archivedObject(r, on, key)
+		o, err := c.lookUpForArchive(r, on, key)
 		if err != nil {
 			return nil, err
 		}
@@ -101,7 +101,7 @@ func (c *Service) planArchive(r *request.Request, on *request.Resource, form url
 		}
 	}
 	for _, prefix := range prefixes {
-		if err := c.archiveFolder(r, on, a, prefix); err != nil {
+		if err := c.planFolder(r, on, a, prefix); err != nil {
 			return nil, err
 		}
 	}
@@ -122,7 +122,7 @@ func (c *Service) writeArchive(w io.Writer, r *request.Request, on *request.Reso
 			}
 			confirmed = time.Now()
 		}
-		if err := c.archiveObject(r, on, out, key, a.folder); err != nil {
+		if err := c.writeZipEntry(r, on, out, key, a.folder); err != nil {
 			return err
 		}
 	}
@@ -144,8 +144,8 @@ func (a *archive) add(o *client.Object) error {
 	return nil
 }
 
-// archiveFolder adds all objects whose keys begin with prefix.
-func (c *Service) archiveFolder(r *request.Request, on *request.Resource, a *archive, prefix string) error {
+// planFolder adds all objects whose keys begin with prefix.
+func (c *Service) planFolder(r *request.Request, on *request.Resource, a *archive, prefix string) error {
 	b, err := c.Access.BucketOf(r, on)
 	if err != nil {
 		return err
@@ -178,8 +178,8 @@ func (c *Service) archiveFolder(r *request.Request, on *request.Resource, a *arc
 	}
 }
 
-// archivedObject looks up an object that the caller may read.
-func (c *Service) archivedObject(r *request.Request, on *request.Resource, key string) (client.Object, error) {
+// lookUpForArchive looks up an object that the caller may read.
+func (c *Service) lookUpForArchive(r *request.Request, on *request.Resource, key string) (client.Object, error) {
 	ref := client.KeyRef{BucketRef: r.BucketRef(), Key: key}
 	o, err := c.Store.GetObject(r.Context(), ref, r.ExpectedOwner(on))
 	if storage.Absent(err) { // not every caller may learn that the key is missing
@@ -219,8 +219,8 @@ func unreadable(key string, err error) error {
 	return err
 }
 
-func (c *Service) archiveObject(r *request.Request, on *request.Resource, out *zip.Writer, key, folder string) error {
-	o, err := c.archivedObject(r, on, key)
+func (c *Service) writeZipEntry(r *request.Request, on *request.Resource, out *zip.Writer, key, folder string) error {
+	o, err := c.lookUpForArchive(r, on, key)
 	if err != nil {
 		return err
 	}

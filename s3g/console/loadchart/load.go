@@ -38,7 +38,7 @@ type History struct {
 // period is the load of a period until now.
 type period struct {
 	maxSteps int    // steps that it keeps
-	last     totals // at the end of the last step
+	previous totals // at the end of the last step
 	load     Load
 }
 
@@ -63,7 +63,7 @@ func (h *History) Add() {
 func (h *History) AddIdle() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.add(h.hour.last)
+	h.add(h.hour.previous)
 }
 
 func (h *History) add(now totals) {
@@ -77,19 +77,19 @@ func (h *History) add(now totals) {
 // add appends one point to each chart: the growth of the counters since the previous point. A full chart drops its
 // oldest point.
 func (p *period) add(now totals) {
-	times := now.since(p.last)
+	times := now.since(p.previous)
 	push := func(values *[]uint64, next uint64) {
 		*values = append(*values, next)
 		if len(*values) > p.maxSteps {
 			*values = slices.Delete(*values, 0, 1)
 		}
 	}
-	push(&p.load.Requests, now.requests-p.last.requests)
-	push(&p.load.Received, now.received-p.last.received)
-	push(&p.load.Sent, now.sent-p.last.sent)
+	push(&p.load.Requests, now.requests-p.previous.requests)
+	push(&p.load.Received, now.received-p.previous.received)
+	push(&p.load.Sent, now.sent-p.previous.sent)
 	push(&p.load.Median, times.quantile(0.5))
 	push(&p.load.Slow, times.quantile(0.99))
-	p.last = now
+	p.previous = now
 }
 
 // Hour returns the load of the last hour, nil for a nil History.
@@ -189,8 +189,8 @@ func (t totals) since(before totals) times {
 	return diff
 }
 
-// quantile returns the time in µs in which the part q of the requests ended, 0 if there were none. It
-// assumes that the requests of a bucket are spread evenly.
+// quantile estimates a quantile of the request durations in µs; q = 0.5 gives the median. It interpolates linearly
+// within a bucket of the histogram. Without requests, the result is 0.
 func (t times) quantile(q float64) uint64 {
 	if len(t) == 0 || t[len(t)-1].count == 0 {
 		return 0

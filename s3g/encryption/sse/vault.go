@@ -104,8 +104,8 @@ const wrapAttempts = 3
 func (v *Vault) Wrap(ctx context.Context, keyID, encryptionContext string, key DataKey) (w VaultWrapped, err error) {
 	w.KeyID = cmp.Or(keyID, v.cfg.Key)
 	before, _ := v.checksums.Load(VaultKeyName(w.KeyID))
-	// The checksum needs a call of its own, and the key may be rotated in between. So the encryption is repeated
-	// until the checksum after it equals the last one that was seen before it.
+	// The checksum identifies the version of Vault's key, but needs a call of its own. If it differs from the cached
+	// one, the key may have been rotated between the two calls, so the encryption is repeated.
 	for range wrapAttempts {
 		if w.Ciphertext, err = v.encrypt(ctx, w.KeyID, encryptionContext, key); err != nil {
 			return w, err

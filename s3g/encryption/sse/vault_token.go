@@ -28,14 +28,15 @@ type tokenState struct {
 // KeepToken renews the token whenever a third of its remaining time has passed, until ctx ends. A new token in the
 // file is renewed at once.
 func (v *Vault) KeepToken(ctx context.Context) {
-	var known string
+	var currentToken string
 	var state tokenState
-	var due time.Time
+	var nextRenewal time.Time
 	for running := true; running; running = ticks.Sleep(ctx, readTokenEvery) {
-		if token, _ := v.readToken(); token != known { // renewToken reports an unreadable file
-			known = token
+		tokenInFile, _ := v.readToken() // renewToken reports an unreadable file
+		if tokenInFile != currentToken {
+			currentToken = tokenInFile
 			state = tokenState{}
-		} else if time.Now().Before(due) {
+		} else if time.Now().Before(nextRenewal) {
 			continue
 		}
 		v.http.CloseIdleConnections() // only a new connection shows a new certificate
@@ -46,7 +47,7 @@ func (v *Vault) KeepToken(ctx context.Context) {
 		if left := time.Until(state.ends); left > 0 {
 			pause = min(pause, left/3)
 		}
-		due = time.Now().Add(pause)
+		nextRenewal = time.Now().Add(pause)
 		// Expiring reads this copy, to warn the operator.
 		v.token.Store(new(state))
 	}

@@ -30,11 +30,11 @@ func isReplication(h http.Header) bool {
 
 // original holds the properties of the original version that an imported version keeps.
 type original struct {
-	modified time.Time
-	etag     string
-	version  string // "": the imported version gets an id of its own
-	marker   bool   // it is a delete marker
-	keeps    bool   // it must not replace an existing version with its id
+	modified       time.Time
+	etag           string
+	version        string // "": the imported version gets an id of its own
+	marker         bool   // it is a delete marker
+	mustNotReplace bool   // it must not replace an existing version with its id
 }
 
 // originalKey is the key of the original in the context of requests that import a version.
@@ -59,7 +59,7 @@ func (s Handlers) KeepsOriginal(action string, h request.Handler) request.Handle
 		}
 		// A caller who may not delete a version must not replace it either. This also applies to an ordinary request,
 		// which can complete an upload that an import has begun.
-		if from.keeps, err = s.mustKeep(r, on, from.version); err != nil {
+		if from.mustNotReplace, err = s.mustNotReplace(r, on, from.version); err != nil {
 			return err
 		}
 		if *from != (original{}) { // Store finds it in the context
@@ -69,9 +69,9 @@ func (s Handlers) KeepsOriginal(action string, h request.Handler) request.Handle
 	}
 }
 
-// mustKeep reports whether the request writes a version with an id that the caller may not delete. om then refuses
-// to replace that version. The id of an upload is the one that it began with, whatever the last request says.
-func (s Handlers) mustKeep(r *request.Request, on *request.Resource, id string) (bool, error) {
+// mustNotReplace reports whether om must refuse to replace an existing version with this id. Replacing a version
+// destroys it, so the caller needs the right to delete it.
+func (s Handlers) mustNotReplace(r *request.Request, on *request.Resource, id string) (bool, error) {
 	if !s.Access.Secure {
 		return false, nil
 	}
@@ -80,7 +80,7 @@ func (s Handlers) mustKeep(r *request.Request, on *request.Resource, id string) 
 		if err != nil && !errors.Is(err, ozerr.NoSuchUpload) {
 			return false, err
 		}
-		id = up.VersionID
+		id = up.VersionID // an upload keeps the id that it began with, whatever this request says
 	}
 	if id == "" {
 		return false, nil

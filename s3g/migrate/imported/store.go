@@ -24,7 +24,7 @@ func (s *Store) PutObject(ctx context.Context, ref client.KeyRef, body io.Reader
 		o.Modified = from.modified
 		o.VersionID = from.version
 		// A caller who may not delete a version must not replace it by importing another one with its id.
-		o.Condition.KeepVersions = from.keeps
+		o.Condition.KeepVersions = from.mustNotReplace
 		// Finish supplies the ETag after the body has been read, so the original's ETag is put in there.
 		finish := o.Finish
 		o.Finish = func(n int64) (client.Digests, error) {
@@ -50,7 +50,7 @@ func (s *Store) CompleteUpload(ctx context.Context, ref client.UploadRef, parts 
 	if from := originalOf(ctx); from != nil {
 		o.Modified = from.modified
 		o.ETag = from.etag
-		o.Condition.KeepVersions = from.keeps
+		o.Condition.KeepVersions = from.mustNotReplace
 	}
 	return s.Store.CompleteUpload(ctx, ref, parts, o)
 }

@@ -24,26 +24,26 @@ type bucketImport struct {
 	name string
 
 	// The source:
-	versioning     string // its status; "": it has never had versions
-	versioned      bool   // versioning is not ""
-	locked         bool   // it has an object lock
-	goneFromSource bool   // it does not have the bucket
+	versioning      string // its status; "": it has never had versions
+	sourceVersioned bool   // versioning is not ""
+	sourceHasLock   bool   // it has an object lock
+	goneFromSource  bool   // it does not have the bucket
 	// minioRules means that ACLs have no effect at the source, and bucket policies none for users.
 	minioRules bool
 
 	// The destination; the check knows only whether it exists:
-	exists    bool
-	suspended bool // its versioning
-	retains   bool // it has a default retention
+	existsHere           bool
+	suspendedHere        bool // its versioning
+	defaultRetentionHere bool // it has a default retention
 }
 
 func (b *bucketImport) difference(kind string) Difference {
 	return Difference{Kind: kind, Subject: "bucket " + printable(b.name), Bucket: b.name}
 }
 
-// keepFork reports whether the destination's bucket is a fork, which an import leaves alone. A fork inherits the
-// import marks of the bucket that it was made from, so the import would mistake the fork's objects for its own copies.
-func (b *bucketImport) keepFork(ctx context.Context) (bool, error) {
+// reportIfFork returns true, and reports a difference, if the destination's bucket is a fork. The import must skip
+// a fork: its objects inherit the marks of imported copies, so the import would take them for its own.
+func (b *bucketImport) reportIfFork(ctx context.Context) (bool, error) {
 	h, err := b.to.Send(ctx, request{Method: http.MethodHead, Bucket: b.name})
 	if s3client.Status(err) == http.StatusNotFound {
 		return false, nil
@@ -82,8 +82,8 @@ func (b *bucketImport) prepare(ctx context.Context) error {
 		b.progress.MayHide.Store(true)
 	}
 	b.versioning = versioningStatus(versioning)
-	b.locked = lock != nil
-	b.versioned = b.versioning != ""
+	b.sourceHasLock = lock != nil
+	b.sourceVersioned = b.versioning != ""
 	if err := b.prepareDestination(ctx); err != nil {
 		return err
 	}
@@ -94,10 +94,10 @@ func (b *bucketImport) prepare(ctx context.Context) error {
 // prepareDestination creates the bucket if it is missing, and gives it the source's versioning and object lock. The
 // checking pass changes nothing.
 func (b *bucketImport) prepareDestination(ctx context.Context) (err error) {
-	if b.exists, err = b.to.Core.BucketExists(ctx, b.name); err != nil {
+	if b.existsHere, err = b.to.Core.BucketExists(ctx, b.name); err != nil {
 		return err
 	}
-	if !b.exists {
+	if !b.existsHere {
 		if err := b.fixOrReport(ctx, b.difference(Missing), func() error { return b.create(ctx) }); err != nil {
 			return err
 		}
@@ -105,7 +105,8 @@ func (b *bucketImport) prepareDestination(ctx context.Context) (err error) {
 		// Whatever the destination has is newer than a backup, so a restore fills only a bucket that it has created.
 		return b.refuseExisting()
 	}
-	if b.checking || !b.exists { // a failure of create is left for the check to report
+	// create sets b.existsHere. If it has failed, the checking pass reports the missing bucket.
+	if b.checking || !b.existsHere {
 		return nil
 	}
 	return b.enableProtection(ctx)
@@ -116,7 +117,7 @@ func (b *bucketImport) create(ctx context.Context) error {
 	if err := b.to.Core.MakeBucket(ctx, b.name, minio.MakeBucketOptions{}); err != nil {
 		return err
 	}
-	b.exists = true
+	b.existsHere = true
 	b.created = append(b.created, b)
 	return b.ignoreACLs(ctx)
 }
@@ -128,20 +129,19 @@ func (b *bucketImport) enableProtection(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	lockNeedsVersioning := b.locked && versioningStatus(versioningHere) != minio.Enabled
+	lockNeedsVersioning := b.sourceHasLock && versioningStatus(versioningHere) != minio.Enabled
 	lacksVersioning := versioningHere == nil || lockNeedsVersioning
-	if b.versioned && lacksVersioning {
+	if b.sourceVersioned && lacksVersioning {
 		versioningHere = versioningDocument(b.versioning)
 		if err := b.to.set(ctx, b.name, "versioning", versioningHere); err != nil {
 			return err
 		}
 	}
-	// b.versioned and b.locked describe the source. b.suspended and b.retains record the state of the destination, for
-	// the copying of objects.
-	b.suspended = b.versioned && versioningStatus(versioningHere) == minio.Suspended
+	// The copying of objects depends on the destination's versioning and default retention, so both are noted.
+	b.suspendedHere = b.sourceVersioned && versioningStatus(versioningHere) == minio.Suspended
 	lock, err := b.to.setting(ctx, b.name, "object-lock")
-	b.retains = hasDefaultRetention(lock)
-	lacksLock := b.locked && lock == nil
+	b.defaultRetentionHere = hasDefaultRetention(lock)
+	lacksLock := b.sourceHasLock && lock == nil
 	if err == nil && lacksLock {
 		err = b.to.Core.SetObjectLockConfig(ctx, b.name, nil, nil, nil) // without a default retention
 	}
@@ -153,14 +153,15 @@ func hasDefaultRetention(lock []byte) bool { return bytes.Contains(lock, []byte(
 // compare compares the objects and the remaining settings.
 func (b *bucketImport) compare(ctx context.Context) error {
 	var err error
-	if b.suspended { // copies keep their ids only while versioning is enabled
+	if b.suspendedHere { // copies keep their ids only while versioning is enabled
 		err = b.to.Core.EnableVersioning(ctx, b.name)
 	}
-	copiesObjects := b.exists && b.from != nil // an export has only settings
+	copiesObjects := b.existsHere && b.from != nil // an export has only settings
 	if err == nil && copiesObjects {
 		err = b.compareObjects(ctx)
 	}
-	if b.suspended { // also after an interruption, or the next import would take it for a change by an operator
+	// Suspend it again even after an interruption. The next import would take it for a change by an operator.
+	if b.suspendedHere {
 		err = cmp.Or(err, b.to.Core.SuspendVersioning(context.WithoutCancel(ctx), b.name))
 	}
 	if err != nil {
@@ -227,7 +228,7 @@ func (b *bucketImport) eachListed(ctx context.Context, unlisted func(key string)
 	if b.goneFromSource {
 		return here.finish()
 	}
-	for o, err := range b.from.objects(ctx, b.name, "", b.versioned) {
+	for o, err := range b.from.objects(ctx, b.name, "", b.sourceVersioned) {
 		if err != nil {
 			return err
 		}
@@ -259,7 +260,7 @@ func (b *bucketImport) eachKey(ctx context.Context, f func(key string)) error {
 // find returns the versions of a key in both stores.
 func (b *bucketImport) find(ctx context.Context, key string) (source, here []version, err error) {
 	if !b.goneFromSource {
-		source, err = b.from.find(ctx, b.name, key, b.versioned)
+		source, err = b.from.find(ctx, b.name, key, b.sourceVersioned)
 	}
 	if err == nil {
 		here, err = b.to.listed(ctx, b.name, key, withVersions)
@@ -267,8 +268,8 @@ func (b *bucketImport) find(ctx context.Context, key string) (source, here []ver
 	return source, here, err
 }
 
-// extraBuckets handles the buckets that only the destination has.
-func (im *importer) extraBuckets(ctx context.Context, atSource []string) error {
+// handleExtraBuckets handles the buckets that only the destination has.
+func (im *importer) handleExtraBuckets(ctx context.Context, atSource []string) error {
 	buckets, err := im.to.Core.ListBuckets(ctx)
 	if err != nil {
 		return im.reportOrStop(ctx, Difference{Subject: "list of buckets"}, err)
@@ -277,19 +278,18 @@ func (im *importer) extraBuckets(ctx context.Context, atSource []string) error {
 		if slices.Contains(atSource, bucket.Name) {
 			continue
 		}
-		b := &bucketImport{importer: im, name: bucket.Name, versioned: true, goneFromSource: true}
-		if err := im.reportOrStop(ctx, b.difference(kindUnknown), b.notAtSource(ctx)); err != nil {
+		b := &bucketImport{importer: im, name: bucket.Name, sourceVersioned: true, goneFromSource: true}
+		if err := im.reportOrStop(ctx, b.difference(kindUnknown), b.handleNotAtSource(ctx)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// notAtSource handles a bucket of the destination that the source does not list. If the options allow deletions, the
-// imported copies in it are deleted, and then the bucket. Objects that clients have written stay, and keep the bucket
-// from being deleted.
-func (b *bucketImport) notAtSource(ctx context.Context) error {
-	if fork, err := b.keepFork(ctx); fork || err != nil {
+// handleNotAtSource handles a bucket that only the destination lists. If the options allow deletions, it deletes the
+// imported copies, and then the bucket. Objects that clients have written stay, and so does their bucket.
+func (b *bucketImport) handleNotAtSource(ctx context.Context) error {
+	if fork, err := b.reportIfFork(ctx); fork || err != nil {
 		return err
 	}
 	if hidden, err := b.from.Core.BucketExists(ctx, b.name); hidden || err != nil { // its list may omit buckets

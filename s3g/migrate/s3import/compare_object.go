@@ -63,7 +63,7 @@ func (b *bucketImport) compareObject(ctx context.Context, key string, source, he
 // difference returns a difference of a version. It omits the id "null" where that version is the whole object.
 func (o *objectImport) difference(kind string, v version, what ...string) Difference {
 	subject := "object " + printable(o.name+"/"+o.key)
-	sourceHasVersions := o.versioned && !o.goneFromSource
+	sourceHasVersions := o.sourceVersioned && !o.goneFromSource
 	hasVersions := sourceHasVersions || len(o.here) > 1
 	needsID := v.ID != "null" || hasVersions
 	if v.Marker {
@@ -79,7 +79,7 @@ func (o *objectImport) difference(kind string, v version, what ...string) Differ
 func (o *objectImport) compare(ctx context.Context) error {
 	candidates := slices.Clone(o.here)
 	// If the source has no versions, only the newest version here corresponds to its object.
-	if n := len(candidates) - 1; !o.versioned && n > 0 {
+	if n := len(candidates) - 1; !o.sourceVersioned && n > 0 {
 		if err := o.compareHistory(ctx, candidates[:n]); err != nil {
 			return err
 		}
@@ -91,12 +91,12 @@ func (o *objectImport) compare(ctx context.Context) error {
 		// have the same ids without dashes.
 		unpaired[versionid.Dashed(v.ID)] = i
 	}
-	misorderedSeconds := o.misplaced(unpaired)
+	misorderedSeconds := o.findMisorderedSeconds(unpaired)
 	// The newest version is copied first, so that clients never get an older one as the current version.
 	for _, v := range lastToFront(o.source) {
 		i, found := unpaired[destinationID(v.ID)]
 		// Without versions, ids mean nothing, and the only candidate is the counterpart.
-		if !o.versioned {
+		if !o.sourceVersioned {
 			i = 0
 			found = len(candidates) > 0
 		}
@@ -113,8 +113,8 @@ func (o *objectImport) compare(ctx context.Context) error {
 	}
 	for _, i := range slices.Sorted(maps.Values(unpaired)) {
 		// A source without versions shows no delete markers, so a client's marker here is no difference.
-		isHistory := candidates[i].Marker && !o.versioned
-		if err := o.onlyHere(ctx, candidates[i], isHistory); err != nil {
+		isHistory := candidates[i].Marker && !o.sourceVersioned
+		if err := o.handleOnlyHere(ctx, candidates[i], isHistory); err != nil {
 			return err
 		}
 	}
@@ -127,9 +127,8 @@ func lastToFront(versions []version) []version {
 	return slices.Concat(versions[last:], versions[:last])
 }
 
-// compareHistory handles the destination's older versions of an object if the source has no versions. A version that
-// equals the source's object stays: it is the copy, which a client has overwritten since. Other copies are extra, and
-// the versions that clients have written are no difference.
+// compareHistory handles the destination's older versions of an object, for a source without versioning. Earlier copies
+// among them are extra. The exception is the copy of the source's present object, which a client has overwritten here.
 func (o *objectImport) compareHistory(ctx context.Context, older []version) error {
 	for _, v := range older {
 		isOriginal := func(s version) bool {
@@ -139,17 +138,16 @@ func (o *objectImport) compareHistory(ctx context.Context, older []version) erro
 			continue
 		}
 		const isHistory = true
-		if err := o.onlyHere(ctx, v, isHistory); err != nil {
+		if err := o.handleOnlyHere(ctx, v, isHistory); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// misplaced finds the versions that have the same date, to the second, and are in another order at the destination than
-// at the source. It returns these dates in Unix time. indexes has the positions of the destination's versions by their
-// ids.
-func (o *objectImport) misplaced(indexes map[string]int) map[int64]bool {
+// findMisorderedSeconds looks for versions from the same second whose order differs between the stores. It returns
+// these seconds in Unix time. indexes has the positions of the destination's versions by their ids.
+func (o *objectImport) findMisorderedSeconds(indexes map[string]int) map[int64]bool {
 	wrong := map[int64]bool{}
 	last := map[int64]int{} // for each second, the position of the previous version
 	for _, v := range o.source {
@@ -194,7 +192,7 @@ func (o *objectImport) compareVersion(ctx context.Context, v, here version, misp
 		outdated = []string{"content"}
 	} else if !v.Marker {
 		outdated = want.FixedDifferences(have)
-		different, fixes = o.changeable(ctx, want, have)
+		different, fixes = o.compareChangeable(ctx, want, have)
 	}
 	// Replica marks the versions that an import or a replication has written. All others come from clients.
 	identical := outdated == nil && different == nil
@@ -237,9 +235,10 @@ func (o *objectImport) readBoth(ctx context.Context, v, here version, inFull boo
 	return want, have, err
 }
 
-// changeable compares the properties that can be changed without writing a version again: legal hold, retention and
-// tags. For each one that differs, it returns the name, and a function that fixes it at the destination.
-func (o *objectImport) changeable(ctx context.Context, want, have version) (names []string, fixes []func() error) {
+// compareChangeable compares what can be changed without copying a version again: legal hold, retention and tags.
+// For each difference, it returns the name, and a function that fixes it at the destination.
+func (o *objectImport) compareChangeable(ctx context.Context,
+	want, have version) (names []string, fixes []func() error) {
 	add := func(name string, fix func() error) {
 		names = append(names, name)
 		fixes = append(fixes, fix)
@@ -281,10 +280,10 @@ func (o *objectImport) update(ctx context.Context, fixes []func() error) (err er
 	return err
 }
 
-// onlyHere handles a version of the destination that the source's listing lacks. A copy from an earlier import (a
-// Replica) is extra. A version that a client has written is kept, and is reported unless isHistory says that it belongs
-// to the destination's own history.
-func (o *objectImport) onlyHere(ctx context.Context, v version, isHistory bool) error {
+// handleOnlyHere handles a version of the destination that the source's listing lacks. A copy from an earlier
+// import (a Replica) is extra, and may be deleted. A version from a client is always kept. It is reported, unless
+// isHistory says that it is merely a part of the destination's own history.
+func (o *objectImport) handleOnlyHere(ctx context.Context, v version, isHistory bool) error {
 	const inFull = false // reads only the destination's version
 	_, have, err := o.readBoth(ctx, v, v, inFull)
 	switch {
@@ -307,7 +306,7 @@ func (o *objectImport) onlyHere(ctx context.Context, v version, isHistory bool) 
 
 // sourceHas asks the source for the original of a copy.
 func (o *objectImport) sourceHas(ctx context.Context, v version) (found bool, err error) {
-	if !o.versioned {
+	if !o.sourceVersioned {
 		if len(o.source) > 0 { // the listed object is all that the source has, and v is not its copy
 			return false, nil
 		}
@@ -324,8 +323,9 @@ func (o *objectImport) sourceHas(ctx context.Context, v version) (found bool, er
 	return err == nil, err
 }
 
-// remove deletes a copy by its id, because the destination may keep versions even if the source does not. With
-// Overwrite it lifts the locks that can be lifted, as someone must have done at the source.
+// remove deletes a copy from the destination. It names the version id, because the destination may keep versions even
+// if the source does not. With Overwrite, it overrides a legal hold or a governance retention, as someone must have
+// done to delete the original.
 func (o *objectImport) remove(ctx context.Context, v version) error {
 	// A client may replace the version with the id "null" meanwhile, even by one with the same ETag, and a delete
 	// marker has no ETag at all. So the deletion depends on the date too.

@@ -17,11 +17,11 @@ import (
 // copy writes a version of the source to the destination, which orders it among the others by its date.
 func (o *objectImport) copy(ctx context.Context, v version) (err error) {
 	c := copied{version: v}
-	if o.versioned {
+	if o.sourceVersioned {
 		c.newID = destinationID(v.ID)
 	} else {
 		// Without versions the copy overwrites the object, so it must fail if a client has written one meanwhile.
-		c.guard = onlyAfter(o.here)
+		c.preconditions = ifUnchanged(o.here)
 	}
 	switch {
 	case v.Marker:
@@ -58,7 +58,7 @@ func placeholder() s3client.Retention {
 }
 
 // needsPlaceholders reports whether a copy without a retention would get the default retention of the bucket.
-func (b *bucketImport) needsPlaceholders() bool { return b.retains && b.versioned }
+func (b *bucketImport) needsPlaceholders() bool { return b.defaultRetentionHere && b.sourceVersioned }
 
 // liftPlaceholder removes the retention of a copy if it is the placeholder.
 func (o *objectImport) liftPlaceholder(ctx context.Context, v version) error {
@@ -82,9 +82,9 @@ func (b *bucketImport) describeCopy(ctx context.Context, c copied, source versio
 
 // copied is a version that is copied.
 type copied struct {
-	version             // as the source lists it
-	newID   string      // at the destination; "" in a bucket without versions
-	guard   http.Header // conditions of its write
+	version                   // as the source lists it
+	newID         string      // at the destination; "" in a bucket without versions
+	preconditions http.Header // conditions of its write
 }
 
 // atDestination returns v with the id, the date and the ETag of the copy.
@@ -95,9 +95,9 @@ func (c copied) atDestination(v version) version {
 	return v
 }
 
-// onlyAfter returns the condition that the object here has not changed. So an import never
+// ifUnchanged returns the condition that the object here has not changed. So an import never
 // replaces objects that clients have written in the meantime.
-func onlyAfter(here []version) http.Header {
+func ifUnchanged(here []version) http.Header {
 	if n := len(here); n > 0 && !here[n-1].Marker {
 		return http.Header{"If-Match": {quoted(here[n-1].ETag)}}
 	}
@@ -162,13 +162,14 @@ func (b *bucketImport) tryCopyWhole(ctx context.Context, c copied) error {
 		// parts.
 		return errNoDigest
 	}
-	// c.guard has the conditions that keep the PUT from replacing what a client has written meanwhile.
-	return orChanged(b.count(body, func(body s3client.Body) error { return b.to.Put(ctx, v, body, c.guard) }))
+	// The preconditions keep the PUT from replacing what a client has written meanwhile.
+	put := func(body s3client.Body) error { return b.to.Put(ctx, v, body, c.preconditions) }
+	return orChanged(b.putWithProgress(body, put))
 }
 
-// count passes a body to put, and adds its bytes to the progress. If put fails because the source could not be read,
-// the error names the source.
-func (b *bucketImport) count(body s3client.Body, put func(s3client.Body) error) error {
+// putWithProgress passes a body to put, and adds its bytes to the progress. If put fails because the source could not
+// be read, the error names the source.
+func (b *bucketImport) putWithProgress(body s3client.Body, put func(s3client.Body) error) error {
 	counted := &countingReader{r: body.Reader, total: &b.progress.CopiedBytes}
 	body.Reader = counted
 	err := put(body)

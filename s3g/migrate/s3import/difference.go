@@ -105,7 +105,7 @@ func (im *importer) fixOrReport(ctx context.Context, d Difference, fix func() er
 	case shouldFix:
 		if err := fix(); err != nil {
 			// The second pass will find the difference again, and show this reason.
-			im.remember(d, s3client.Describe(err))
+			im.recordFailure(d, s3client.Describe(err))
 			return im.stopIfFatal(ctx, err)
 		}
 		// A deletion is reported at once, because the second pass cannot see it.
@@ -144,12 +144,12 @@ func (im *importer) stopIfFatal(ctx context.Context, err error) error {
 	case failsAllRequests(err):
 		// A store refuses the credentials, or is full. If both stores still list their buckets, the destination is
 		// blamed.
-		if down := im.reachable(ctx); down != nil {
+		if down := im.checkReachable(ctx); down != nil {
 			return down
 		}
 		return im.storeError(im.to, err)
 	case s3client.Status(err) == 0: // there was no response, so a store may be down
-		return im.reachable(ctx)
+		return im.checkReachable(ctx)
 	}
 	return nil
 }
@@ -157,8 +157,8 @@ func (im *importer) stopIfFatal(ctx context.Context, err error) error {
 // maxFailures bounds the memory for the reasons of failures.
 const maxFailures = 10_000
 
-// remember records for the check why a difference could not be removed.
-func (im *importer) remember(d Difference, why string) {
+// recordFailure records for the check why a difference could not be removed.
+func (im *importer) recordFailure(d Difference, why string) {
 	im.mu.Lock()
 	defer im.mu.Unlock()
 	if len(im.failures) < maxFailures {
@@ -166,16 +166,16 @@ func (im *importer) remember(d Difference, why string) {
 	}
 }
 
-// whyLeft explains to the checking pass why the copying pass has not removed a difference, or returns "". fixes says
-// that the options allow removing it.
-func (im *importer) whyLeft(d Difference, fixes bool) string {
+// whyLeft explains to the checking pass why the copying pass has not removed a difference, or returns "". fixAllowed
+// says that the options allow removing it.
+func (im *importer) whyLeft(d Difference, fixAllowed bool) string {
 	im.mu.Lock()
 	defer im.mu.Unlock()
 	if why, failed := im.failures[d.name()]; failed {
 		return why
 	}
 	// No failure is recorded. Unless the record is full, the copying pass has probably not seen this difference.
-	wouldHaveTried := fixes && !im.DryRun
+	wouldHaveTried := fixAllowed && !im.DryRun
 	allFailuresKnown := len(im.failures) < maxFailures
 	if wouldHaveTried && allFailuresKnown {
 		return "it may have changed during the import"

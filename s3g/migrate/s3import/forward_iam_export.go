@@ -40,7 +40,8 @@ func (im *importer) exportUsers(ctx context.Context) ([]byte, error) {
 	return im.withRoot(zipped)
 }
 
-// withRoot adds the administrator to an export of MinIO, which does not contain it, if the import uses its key.
+// withRoot adds MinIO's administrator to an export of users, because MinIO leaves it out. That is possible only if the
+// import signs with the administrator's key, and so knows the secret. Otherwise the export stays as it is.
 func (im *importer) withRoot(zipped []byte) ([]byte, error) {
 	users, err := api.ReadIAM(zipped)
 	if err != nil {
@@ -93,7 +94,7 @@ func (im *importer) sendUsers(ctx context.Context, zipped []byte) error {
 			}
 		} else if e.Refusal != "" {
 			refused = true
-			im.remember(d, e.Refusal)
+			im.recordFailure(d, e.Refusal)
 		}
 		if err := im.fixOrReport(ctx, d, fix); err != nil {
 			return err

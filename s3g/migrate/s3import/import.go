@@ -79,14 +79,14 @@ type Progress struct {
 // importer is a running import.
 type importer struct {
 	Options
-	from, to *store              // from is nil for an export
-	settings settings            // usually those of from
-	minio    bool                // the source is MinIO, or has its admin API
-	slots    *semaphore.Weighted // one for each transfer
-	patience patience
-	progress *Progress
-	checking bool            // this pass reports differences, and changes nothing
-	created  []*bucketImport // the buckets that this import has created
+	from, to          *store              // from is nil for an export
+	settings          settings            // usually those of from
+	sourceHasAdminAPI bool                // the source is MinIO, or has its admin API
+	slots             *semaphore.Weighted // one for each transfer
+	patience          patience
+	progress          *Progress
+	checking          bool            // this pass reports differences, and changes nothing
+	created           []*bucketImport // the buckets that this import has created
 
 	mu       sync.Mutex        // for Report, and:
 	failures map[string]string // why the first pass has left differences, by their names
@@ -118,10 +118,10 @@ func Run(ctx context.Context, o Options, p *Progress) error {
 	}
 	defer im.from.Close()
 	im.settings = im.from
-	if err := im.reachable(ctx); err != nil {
+	if err := im.checkReachable(ctx); err != nil {
 		return err
 	}
-	if err := im.findMinIO(ctx); err != nil {
+	if err := im.detectMinIO(ctx); err != nil {
 		return err
 	}
 	if err := im.confirmSource(ctx); err != nil {
@@ -157,7 +157,7 @@ func (im *importer) compareStores(ctx context.Context) error {
 	if len(im.Buckets) > 0 {
 		return im.compareBuckets(ctx, im.Buckets)
 	}
-	if im.minio { // first, because the policies of buckets name users
+	if im.sourceHasAdminAPI { // first, because the policies of buckets name users
 		if err := im.compareUsers(ctx, nil); err != nil {
 			return err
 		}
@@ -171,7 +171,7 @@ func (im *importer) compareStores(ctx context.Context) error {
 	if err := im.compareBuckets(ctx, names); err != nil {
 		return err
 	}
-	return im.extraBuckets(ctx, names)
+	return im.handleExtraBuckets(ctx, names)
 }
 
 // bucketNames returns the buckets to copy.
@@ -191,7 +191,7 @@ func (im *importer) compareBuckets(ctx context.Context, names []string) error {
 	var prepared []*bucketImport
 	for _, name := range names {
 		b := &bucketImport{importer: im, name: name}
-		fork, err := b.keepFork(ctx)
+		fork, err := b.reportIfFork(ctx)
 		if err == nil && !fork {
 			if err = b.prepare(ctx); err == nil {
 				prepared = append(prepared, b)
@@ -209,8 +209,8 @@ func (im *importer) compareBuckets(ctx context.Context, names []string) error {
 	return nil
 }
 
-// reachable returns an error if one of the stores does not answer, or refuses the credentials.
-func (im *importer) reachable(ctx context.Context) error {
+// checkReachable returns an error if one of the stores does not answer, or refuses the credentials.
+func (im *importer) checkReachable(ctx context.Context) error {
 	for _, s := range []*store{im.from, im.to} {
 		if s == nil {
 			continue

@@ -39,21 +39,21 @@ func usableRules(doc []byte) (usable []byte, unusable []string, err error) {
 	}
 	var rules strings.Builder
 	for _, r := range c.Rules {
-		acts := false
+		hasAction := false
 		var kept strings.Builder
 		for _, e := range r.Elements {
 			name := e.XMLName.Local
 			content := e.Content
-			action, known := ruleElements[name]
+			isAction, known := ruleElements[name]
 			unsupportedOption := strings.Contains(content, "<ExpiredObjectAllVersions>true") || keepsTooMany(content)
 			if !known || unsupportedOption {
 				unusable = append(unusable, fmt.Sprintf("%s of the lifecycle rule %q", name, r.ID))
 				continue
 			}
-			acts = acts || action
+			hasAction = hasAction || isAction
 			fmt.Fprintf(&kept, "<%s>%s</%[1]s>", name, content)
 		}
-		if acts { // a rule without an action is not valid
+		if hasAction { // a rule without an action is not valid
 			rules.WriteString("<Rule><ID>")
 			if err := xml.EscapeText(&rules, []byte(r.ID)); err != nil {
 				return nil, nil, err

@@ -111,19 +111,19 @@ func (s *store) find(ctx context.Context, bucket, key string, versions bool) ([]
 // finder finds the objects of a bucket. If they are requested in the order of their keys, it
 // needs only one listing.
 type finder struct {
-	store     *store
-	bucket    string
-	next      func() (object, error, bool)
-	stop      func()
-	onSkipped func(key string) // is called for the keys that were not requested
-	current   object           // the last one of the listing
-	taken     bool             // current was requested or passed
-	asked     string           // the last key that was requested
-	ended     bool
+	store          *store
+	bucket         string
+	next           func() (object, error, bool)
+	stop           func()
+	onSkipped      func(key string) // is called for the keys that were not requested
+	current        object           // the last one of the listing
+	currentHandled bool             // current was requested or passed
+	lastRequested  string           // the last key that was requested
+	ended          bool
 }
 
 func newFinder(ctx context.Context, s *store, bucket string, onSkipped func(key string)) *finder {
-	f := &finder{store: s, bucket: bucket, onSkipped: onSkipped, taken: true}
+	f := &finder{store: s, bucket: bucket, onSkipped: onSkipped, currentHandled: true}
 	f.next, f.stop = iter.Pull2(s.objects(ctx, bucket, "", withVersions))
 	return f
 }
@@ -132,10 +132,10 @@ func newFinder(ctx context.Context, s *store, bucket string, onSkipped func(key 
 // should be requested in ascending order.
 func (f *finder) find(ctx context.Context, key string) ([]version, error) {
 	// The listing has already passed this key, which therefore needs a request of its own.
-	if key < f.asked {
+	if key < f.lastRequested {
 		return f.store.listed(ctx, f.bucket, key, withVersions)
 	}
-	f.asked = key
+	f.lastRequested = key
 	for f.current.key < key && !f.ended {
 		if err := f.advance(); err != nil {
 			return nil, err
@@ -144,7 +144,7 @@ func (f *finder) find(ctx context.Context, key string) ([]version, error) {
 	if f.current.key != key {
 		return nil, nil
 	}
-	f.taken = true
+	f.currentHandled = true
 	return f.current.versions, nil
 }
 
@@ -159,12 +159,12 @@ func (f *finder) finish() (err error) {
 // advance moves to the next object of the listing. If find has not returned the current object, its key goes to the
 // callback f.onSkipped.
 func (f *finder) advance() error {
-	if !f.taken {
+	if !f.currentHandled {
 		f.onSkipped(f.current.key)
 	}
 	o, err, more := f.next()
 	f.current = o
-	f.taken = !more // after the end, there is no key to pass
+	f.currentHandled = !more // after the end, there is no key to pass
 	f.ended = !more
 	return err
 }

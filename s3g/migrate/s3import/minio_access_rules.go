@@ -15,10 +15,10 @@ import (
 const ignorePublicACLs = `<PublicAccessBlockConfiguration><IgnorePublicAcls>true</IgnorePublicAcls>` +
 	`</PublicAccessBlockConfiguration>`
 
-// hasMinIORules reports whether the source decides about access like MinIO. The admin API (b.minio) does not prove
+// hasMinIORules reports whether the source decides about access like MinIO. Having MinIO's admin API does not prove
 // that, because another Mini Ozone has it too. Only a real MinIO lacks public access blocks.
 func (b *bucketImport) hasMinIORules(ctx context.Context) (bool, error) {
-	if !b.minio {
+	if !b.sourceHasAdminAPI {
 		return false, nil
 	}
 	if b.from == nil { // the source is an export in MinIO's format, so there is no server to ask

@@ -57,8 +57,8 @@ func Unzipped(ctx context.Context, zipped []byte, files map[string][]byte, o Opt
 	}
 	defer im.to.Close()
 	im.settings = exported(files)
-	im.minio = true
-	if err := im.reachable(ctx); err != nil {
+	im.sourceHasAdminAPI = true
+	if err := im.checkReachable(ctx); err != nil {
 		return err
 	}
 	buckets := map[string]bool{}

@@ -21,8 +21,8 @@ type pieces struct {
 	count int
 	size  int64 // of each but the last; 0: the source returns its parts by number
 	total int64
-	// opaque means that the ETag of the object, or those of the copied parts, are not based on MD5s.
-	opaque bool
+	// opaqueETags means that the ETag of the object, or those of the copied parts, are not based on MD5s.
+	opaqueETags bool
 }
 
 // request returns the request with which the source sends a piece of a version. index counts from 0. If p.size is 0,
@@ -75,7 +75,7 @@ func (b *bucketImport) copyMultipart(ctx context.Context, c copied) error {
 	err := b.patience.retry(ctx, func() error {
 		v, err := b.from.head(ctx, c.version)
 		if err == nil {
-			p, err = b.layout(ctx, c)
+			p, err = b.findParts(ctx, c)
 		}
 		if err == nil {
 			v, err = b.describeCopy(ctx, c, v)
@@ -89,9 +89,9 @@ func (b *bucketImport) copyMultipart(ctx context.Context, c copied) error {
 		return err
 	}
 	// If the destination encrypts with a KMS, the ETags of its parts are no MD5s, and cannot verify the copy.
-	p.opaque = p.opaque || opaqueETag(upload.Header)
+	p.opaqueETags = p.opaqueETags || opaqueETag(upload.Header)
 	if err = b.copyParts(ctx, c, upload, p); err == nil {
-		err = orChanged(upload.Complete(ctx, c.guard))
+		err = orChanged(upload.Complete(ctx, c.preconditions))
 	}
 	if err != nil {
 		upload.Abort(context.WithoutCancel(ctx))
@@ -103,8 +103,8 @@ func (b *bucketImport) copyMultipart(ctx context.Context, c copied) error {
 	return err
 }
 
-// layout finds out in which parts a version was uploaded, or guesses them if the source does not tell.
-func (b *bucketImport) layout(ctx context.Context, c copied) (p pieces, err error) {
+// findParts finds out in which parts a version was uploaded, or guesses them if the source does not tell.
+func (b *bucketImport) findParts(ctx context.Context, c copied) (p pieces, err error) {
 	// The response to a HEAD of the first part has the number of parts.
 	resp, err := b.get(ctx, pieces{}.request(c.version, http.MethodHead, 0), c.ETag)
 	refused := s3client.Status(err)/100 == 4
@@ -120,7 +120,7 @@ func (b *bucketImport) layout(ctx context.Context, c copied) (p pieces, err erro
 		p = guessPieces(c.Size, partCount(c.ETag))
 	}
 	// An opaque ETag cannot be computed from the MD5s of the parts, and so cannot verify the copy.
-	p.opaque = opaqueETag(resp.Header) || !strings.Contains(c.ETag, "-")
+	p.opaqueETags = opaqueETag(resp.Header) || !strings.Contains(c.ETag, "-")
 	return p, resp.Body.Close()
 }
 
@@ -137,7 +137,7 @@ func (b *bucketImport) copyParts(ctx context.Context, c copied, upload *s3client
 			if sizes[i] = resp.ContentLength; sizes[i] < 0 {
 				return errors.New("the source does not say how long the part is")
 			}
-			return b.count(s3client.Body{Reader: resp.Body, Size: sizes[i]}, put)
+			return b.putWithProgress(s3client.Body{Reader: resp.Body, Size: sizes[i]}, put)
 		})
 	}
 	err := upload.PutParts(ctx, p.count, b.Threads, send)
@@ -145,7 +145,7 @@ func (b *bucketImport) copyParts(ctx context.Context, c copied, upload *s3client
 	// If the original upload skipped some part numbers, the copy starts again with byte ranges.
 	if byPartNumber && missingPart(err) {
 		guessed := guessPieces(c.Size, p.count)
-		guessed.opaque = p.opaque
+		guessed.opaqueETags = p.opaqueETags
 		return b.copyParts(ctx, c, upload, guessed)
 	}
 	if err != nil {
@@ -160,7 +160,7 @@ func (b *bucketImport) copyParts(ctx context.Context, c copied, upload *s3client
 		return fmt.Errorf("the parts have %d bytes, the object has %d", size, c.Size)
 	case joinedETag(upload.Parts) == c.ETag:
 		return nil
-	case byPartNumber && !p.opaque:
+	case byPartNumber && !p.opaqueETags:
 		// These are the original parts and their ETags are MD5s, so the content must differ.
 		return errors.New("the copied parts do not match the ETag of the object")
 	default: // the part size was guessed, or the ETags are no MD5s, so the difference proves nothing

@@ -30,7 +30,7 @@ func (b *bucketImport) readTagsAndLocks(ctx context.Context, s *store, v *versio
 // confirmLocks makes sure that a lock which v does not show is really absent in s. If the access key may not read
 // locks, stores silently omit their headers. Only a request for the lock itself is refused, so confirmLocks sends one.
 func (b *bucketImport) confirmLocks(ctx context.Context, s *store, v version) error {
-	if !b.locked {
+	if !b.sourceHasLock {
 		return nil
 	}
 	for name, shown := range map[string]bool{"retention": v.Retention.Mode != "", "legal-hold": v.Held()} {

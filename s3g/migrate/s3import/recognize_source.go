@@ -21,12 +21,13 @@ import (
 // minioOwner is the owner in the list of buckets of every MinIO server.
 const minioOwner = "02d6176db174dc93cb1b899f7c6078f08654445fe8cf1b6ce98d8855f66bdbf4"
 
-// findMinIO sets im.minio if the source is a MinIO or has its admin API, and so has users and quotas to import.
-func (im *importer) findMinIO(ctx context.Context) error {
+// detectMinIO finds out whether the source is a MinIO or has its admin API, and sets im.sourceHasAdminAPI. Only such a
+// source has users and quotas to import.
+func (im *importer) detectMinIO(ctx context.Context) error {
 	_, err := im.from.admin.Send(ctx, http.MethodGet, "info", nil, nil)
 	_, isAPIError := errors.AsType[*api.Error](err)
-	im.minio = err == nil || isAPIError // even a refusal shows that the API exists
-	if im.minio {
+	im.sourceHasAdminAPI = err == nil || isAPIError // even a refusal shows that the API exists
+	if im.sourceHasAdminAPI {
 		return nil
 	}
 	if !errors.Is(err, api.ErrNoAPI) {
@@ -34,7 +35,7 @@ func (im *importer) findMinIO(ctx context.Context) error {
 	}
 	// A proxy may block the admin API. But every MinIO shows the same owner in its list of buckets.
 	list, err := im.rawBucketList(ctx)
-	im.minio = bytes.Contains(list, []byte(minioOwner))
+	im.sourceHasAdminAPI = bytes.Contains(list, []byte(minioOwner))
 	if err != nil {
 		return im.storeError(im.from, err)
 	}

@@ -80,9 +80,9 @@ func (b *bucketImport) restorePolicy(ctx context.Context) error {
 	return b.setPolicyDespite(ctx, want, block)
 }
 
-// setPolicyDespite sets a bucket policy even if the bucket's public access block, whose document is block, refuses new
-// public policies. The source can have both if its policy came first. Only BlockPublicPolicy is lifted meanwhile, so
-// nobody gains access.
+// setPolicyDespite sets a bucket policy, even a public one that the bucket's public access block refuses. The source
+// can have both, if its policy came first. block is the document of that block. Only its flag BlockPublicPolicy is
+// lifted for a short time, so nobody gains access.
 func (b *bucketImport) setPolicyDespite(ctx context.Context, policy, block []byte) error {
 	set := func(name string, doc []byte) error {
 		return b.patience.retry(ctx, func() error { return b.to.set(ctx, b.name, name, doc) })

@@ -23,7 +23,7 @@ func (p patience) retry(ctx context.Context, f func() error) error {
 	for {
 		err := f()
 		pause := backoff.Next()
-		if err == nil || !temporary(err) {
+		if err == nil || !isTemporary(err) {
 			return err
 		}
 		timeIsUp := ctx.Err() != nil || time.Now().Add(pause).After(end)
@@ -33,8 +33,8 @@ func (p patience) retry(ctx context.Context, f func() error) error {
 	}
 }
 
-// temporary reports whether the same request may succeed if it is repeated.
-func temporary(err error) bool {
+// isTemporary reports whether the same request may succeed if it is repeated.
+func isTemporary(err error) bool {
 	var e minio.ErrorResponse
 	var admin *api.Error
 	var refusal s3client.Refusal

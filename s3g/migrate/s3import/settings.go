@@ -29,7 +29,7 @@ type settings interface {
 // a difference.
 func (b *bucketImport) compareSettings(ctx context.Context, names []string) error {
 	for _, name := range names {
-		if name == "quota" && !b.minio { // only MinIO's admin API has quotas
+		if name == "quota" && !b.sourceHasAdminAPI { // only MinIO's admin API has quotas
 			continue
 		}
 		// MinIO has no such setting. The destination's block is no difference, because the import itself has set it.
@@ -58,7 +58,7 @@ func (b *bucketImport) compareSetting(ctx context.Context, d Difference) error {
 	var want, have []byte
 	var omitted []string
 	err := b.patience.retry(ctx, func() (err error) {
-		if want, omitted, err = b.usableSetting(ctx, d.Setting); err == nil && b.exists {
+		if want, omitted, err = b.usableSetting(ctx, d.Setting); err == nil && b.existsHere {
 			have, err = b.to.setting(ctx, b.name, d.Setting)
 		}
 		return err
@@ -113,7 +113,7 @@ func (b *bucketImport) replaceSetting(ctx context.Context, d Difference, have, w
 		}
 		// The checking pass will find the setting missing, and looks up the reason under that kind.
 		d.Kind = Missing
-		b.remember(d, s3client.Describe(err)+"; the earlier one was removed")
+		b.recordFailure(d, s3client.Describe(err)+"; the earlier one was removed")
 	}
 	return err
 }

@@ -25,10 +25,10 @@ func TestDatesRiseInTheOrderOfTheListing(t *testing.T) {
 func TestCopyRequiresTheCurrentVersionThatWasListed(t *testing.T) {
 	older, newer, marker := version{ETag: "older"}, version{ETag: "newer"}, version{Marker: true}
 	for _, here := range [][]version{nil, {marker}, {older, marker}} {
-		if h := onlyAfter(here); h.Get("If-None-Match") != "*" {
+		if h := ifUnchanged(here); h.Get("If-None-Match") != "*" {
 			t.Errorf("%v: %v", here, h)
 		}
-		if h := onlyAfter(append(here, newer)); h.Get("If-Match") != `"newer"` {
+		if h := ifUnchanged(append(here, newer)); h.Get("If-Match") != `"newer"` {
 			t.Errorf("an object after %v: %v", here, h)
 		}
 	}

@@ -42,11 +42,10 @@ func (c *call) execute(op *operation) (any, error) {
 	}
 	// Some operations must decrypt their body to learn what to authorize. That is expensive, so callers who cannot
 	// have the right for any resource are refused first.
-	// Such an operation lists in op.before the actions of which the caller needs at least one.
 	possible := func(action string) bool {
 		return c.iam.Possible(c.Request, action, cmp.Or(aliases[action], op.alias))
 	}
-	if len(op.before) > 0 && !slices.ContainsFunc(op.before, possible) {
+	if len(op.needsAnyOf) > 0 && !slices.ContainsFunc(op.needsAnyOf, possible) {
 		return nil, s3err.AccessDenied
 	}
 	// Only operations on IAM read its state, so that traces also work while om does not respond.

@@ -19,8 +19,8 @@ type exporter struct {
 	*call
 	*iam.State
 	*api.IAM
-	forMiniOzone bool // the export is for Mini Ozone, which also understands policies in AWS's language
-	omitted      bool // there is such a policy, or a disabled group or key, and the export is for MinIO
+	forMiniOzone   bool // the export is for Mini Ozone, which also understands policies in AWS's language
+	needsOwnExport bool // there is such a policy, or a disabled group or key, and the export is for MinIO
 }
 
 // exportIAM returns a zip file with all users, groups, policies and access keys, including the secrets.
@@ -37,7 +37,7 @@ func exportIAM(c *call) (task, error) {
 		defer done()
 		e := &exporter{call: c, State: c.state, IAM: api.NewIAM()}
 		err = e.addAll()
-		if err == nil && e.omitted { // add a complete export for Mini Ozone, in a file that MinIO ignores
+		if err == nil && e.needsOwnExport { // it goes into a file that MinIO ignores
 			e.Own = api.NewIAM()
 			err = (&exporter{call: c, State: c.state, IAM: e.Own, forMiniOzone: true}).addAll()
 		}
@@ -83,7 +83,7 @@ func (e *exporter) document(text string) json.RawMessage {
 		}
 	}
 	if !e.forMiniOzone { // MinIO would give the policy another meaning
-		e.omitted = true
+		e.needsOwnExport = true
 		return nil
 	}
 	// The wrapper tells an importing Mini Ozone to take the text as it is.
@@ -142,7 +142,7 @@ func (e *exporter) addGroup(g *iam.Identity) {
 	members := names(e.Members(g.Name))
 	e.IAM.Groups[g.Name] = api.Group{Version: 1, Status: status(g), Members: members, UpdatedAt: g.Created}
 	if g.Disabled && !e.forMiniOzone {
-		e.omitted = true
+		e.needsOwnExport = true
 	} else if policies, _ := e.attached(g); policies.Policies != "" {
 		e.GroupPolicies[g.Name] = policies
 	}
@@ -192,8 +192,10 @@ func (e *exporter) unknownSecret(id string) string {
 	return hex.EncodeToString(unknown.Sum(nil)[:20])
 }
 
-// addKey adds an access key. MinIO enables each key that it imports, and keeps those that the export lacks. So a key
-// that must not work there is exported with an unknown secret, which replaces the one that MinIO may still have.
+// addKey adds an access key to the export. off says that the key is inactive.
+//
+// MinIO enables each key that it imports. Omitting an inactive key would not help, because MinIO keeps the keys that it
+// has. So the export for MinIO gives such a key a secret that nobody knows.
 func (e *exporter) addKey(u *iam.Identity, id string, off bool) error {
 	secret, err := secretOf(e.call, id)
 	if err != nil || secret == "" {
@@ -217,8 +219,7 @@ func (e *exporter) addKey(u *iam.Identity, id string, off bool) error {
 	}
 	if off && !e.forMiniOzone {
 		k.SecretKey = e.unknownSecret(id)
-		// This makes exportIAM add a second, complete export for Mini Ozone.
-		e.omitted = true
+		e.needsOwnExport = true
 	}
 	e.IAM.Keys[id] = k
 	return nil

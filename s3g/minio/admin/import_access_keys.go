@@ -69,7 +69,7 @@ func (i *importer) markKeyExtra(name string) { delete(i.Keys, name) }
 func (i *importer) whyKeysUnsupported(user string) string {
 	_, inExport := i.Users[user]
 	switch {
-	case i.users[user]:
+	case i.importedUsers[user]:
 		// The user has been imported with the same rights.
 		return ""
 	case i.iam.IsRoot(user):
@@ -103,7 +103,7 @@ func (i *importer) administers(user string) bool {
 		}
 		policies = append(policies, splitNames(i.GroupPolicies[name].Policies)...)
 	}
-	if slices.ContainsFunc(policies, func(p string) bool { return p != "consoleAdmin" && i.policies[p].denies }) {
+	if slices.ContainsFunc(policies, func(p string) bool { return p != "consoleAdmin" && i.policyOutcomes[p].denies }) {
 		return false
 	}
 	// Somebody may have narrowed consoleAdmin on MinIO. That does not limit MinIO's own administrator, who is
@@ -126,7 +126,8 @@ func limitOf(k *api.Key) (string, error) {
 	return "", nil
 }
 
-// compareKey tells in what an access key is different here. The result is nil if it has no owner.
+// compareKey compares an exported access key of the user parent with the store's key, which belongs to owner. The
+// result says for each property whether it differs. If the store lacks the key, owner and the result are nil.
 func (i *importer) compareKey(owner *iam.Identity, parent string, wanted *client.AccessKey,
 	details iam.AccessKeyDetails) (map[string]bool, error) {
 	if owner == nil {

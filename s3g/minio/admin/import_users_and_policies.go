@@ -26,9 +26,9 @@ type importer struct {
 	dryRun    bool // only compares
 	result    api.ImportResult
 
-	policies map[string]rights // by name
-	groups   map[string]rights
-	users    map[string]bool // those with the same rights as on MinIO
+	policyOutcomes map[string]rights // by name
+	groupOutcomes  map[string]rights
+	importedUsers  map[string]bool // those with the same rights as on MinIO
 }
 
 // rights are what a policy or a group of MinIO gives and takes here.
@@ -67,9 +67,9 @@ func importIAM(version2, dryRun bool) func(c *call) (task, error) {
 				return nil, s3err.InvalidRequest.Wrap(err).Withf("The body is not an export of MinIO: %v.", err)
 			}
 			i := &importer{call: c, IAM: exported, overwrite: c.Query.Get("overwrite") == "true", dryRun: dryRun}
-			i.policies = map[string]rights{}
-			i.groups = map[string]rights{}
-			i.users = map[string]bool{}
+			i.policyOutcomes = map[string]rights{}
+			i.groupOutcomes = map[string]rights{}
+			i.importedUsers = map[string]bool{}
 			if err := i.run(); err != nil {
 				return nil, err
 			}
@@ -135,25 +135,25 @@ func (i *importer) findHiddenPolicies() {
 // and the credentials of this request are not among them.
 func (i *importer) findExtras() error {
 	users, err := i.iam.Directory().Users(i.ctx)
-	check := func(entity, name string, wanted bool) {
+	reportUnless := func(entity, name string, wanted bool) {
 		if !wanted {
 			i.result.Add(api.Difference{Kind: api.Extra, Entity: entity, Name: name})
 		}
 	}
 	for _, u := range users {
 		for _, k := range u.AccessKeys {
-			check(api.KeyEntity, k.ID, has(i.Keys, k.ID) || k.ID == i.AccessKey)
+			reportUnless(api.KeyEntity, k.ID, has(i.Keys, k.ID) || k.ID == i.AccessKey)
 		}
 		isProtected := i.iam.IsRoot(u.Name) || u.Name == i.Caller.User
-		check(api.UserEntity, u.Name, has(i.Users, u.Name) || isProtected)
+		reportUnless(api.UserEntity, u.Name, has(i.Users, u.Name) || isProtected)
 	}
 	for _, g := range i.state.All(iam.Group) {
-		check(api.GroupEntity, g.Name, has(i.Groups, g.Name))
+		reportUnless(api.GroupEntity, g.Name, has(i.Groups, g.Name))
 	}
 	policies := i.state.Policies()
 	for _, key := range slices.Sorted(maps.Keys(policies)) {
 		p := policies[key]
-		check(api.PolicyEntity, p.Name, has(i.Policies, p.Name) || p.BuiltIn())
+		reportUnless(api.PolicyEntity, p.Name, has(i.Policies, p.Name) || p.BuiltIn())
 	}
 	return err
 }
@@ -183,9 +183,11 @@ func (i *importer) unsupported(entity, name, reason string, args ...any) {
 	i.result.Add(api.Difference{Kind: api.Unsupported, Entity: entity, Name: name, Reason: reason})
 }
 
-// reconcile makes an entity here like that of the export by calling write, or else reports the difference. differs
-// tells for each of its properties whether it is different here, and is nil if the entity is missing. The result is
-// whether the entity is now as wanted, or in a dry run would be.
+// reconcile calls write to create or overwrite an entity, such as a user, if that is needed and permitted. Otherwise it
+// reports any difference. It returns whether the entity now equals that of the export; a dry run pretends so.
+//
+// differs is the result of a comparison, such as {"status": true, "policy": false}. nil means that the entity is
+// missing.
 func (i *importer) reconcile(entity, name string, differs map[string]bool, write func() error) (bool, error) {
 	d := api.Difference{Kind: api.Missing, Entity: entity, Name: name}
 	if differs != nil {
@@ -246,14 +248,14 @@ func (i *importer) addPolicy(name string, document json.RawMessage) error {
 		i.unsupported(api.PolicyEntity, name, "%v", refusal)
 		// No Deny is lost, and no other policy would apply under this name, so the policy can be left out.
 		if old == nil && !denies {
-			i.policies[name] = rights{}
+			i.policyOutcomes[name] = rights{}
 			return nil
 		}
 		text = placeholder
 	}
 	arn, stored, err := i.reconcilePolicy(name, text)
 	usable := stored && refusal == nil
-	i.policies[name] = rights{arn: arn, usable: usable, denies: denies}
+	i.policyOutcomes[name] = rights{arn: arn, usable: usable, denies: denies}
 	if usable {
 		i.result.Added.Policies = append(i.result.Added.Policies, name)
 	}
@@ -292,12 +294,13 @@ func (i *importer) attached(policy string) bool {
 	return false
 }
 
-// usablePolicies returns the ARNs of those policies in a that were imported with the same meaning. lost names those
-// that could not be copied and have a Deny, which their holder would escape. Policies that the export lacks are
-// reported for the holder, a user or group as entity says; MinIO ignores them.
+// usablePolicies returns the ARNs to attach to holder, a user or a group that has the policies a in the export.
+//
+// A policy that could not be imported is left out. If it has a Deny, the holder would gain rights, so it is listed in
+// lost. A policy that is missing from the export is only reported, because MinIO ignores it too.
 func (i *importer) usablePolicies(entity, holder string, a api.Attached) (arns, lost []string) {
 	for _, name := range splitNames(a.Policies) {
-		switch p, known := i.policies[name]; {
+		switch p, known := i.policyOutcomes[name]; {
 		case !known:
 			i.unsupported(entity, holder, "its policy %q is not in the export", name)
 		case p.usable:
@@ -310,16 +313,16 @@ func (i *importer) usablePolicies(entity, holder string, a api.Attached) (arns, 
 	return slices.Compact(arns), lost
 }
 
-// addGroup imports a group without its users, and records in i.groups whether they can join it.
+// addGroup imports a group without its users, and records in i.groupOutcomes whether they can join it.
 func (i *importer) addGroup(name string, g api.Group) error {
 	arns, lostDenials := i.usablePolicies(api.GroupEntity, name, i.GroupPolicies[name])
 	wanted := iam.Identity{Kind: iam.Group, Name: name, Attached: arns, Disabled: g.Status == api.Disabled}
 	denies := len(lostDenials) > 0
 	for _, policy := range splitNames(i.GroupPolicies[name].Policies) {
-		denies = denies || i.policies[policy].denies
+		denies = denies || i.policyOutcomes[policy].denies
 	}
 	// This entry stays if the group cannot be copied. Its users are then disabled if they would escape a Deny.
-	i.groups[name] = rights{denies: denies && !wanted.Disabled}
+	i.groupOutcomes[name] = rights{denies: denies && !wanted.Disabled}
 	old := i.state.Identity(iam.Group, name)
 	copied, err := i.reconcile(api.GroupEntity, name, compareRights(old, &wanted), func() error {
 		if old == nil {
@@ -333,7 +336,7 @@ func (i *importer) addGroup(name string, g api.Group) error {
 		return err
 	}
 	// The group exists now. If it lacks a policy with a Deny, its users are disabled instead of joining it.
-	i.groups[name] = rights{usable: len(lostDenials) == 0, denies: len(lostDenials) > 0}
+	i.groupOutcomes[name] = rights{usable: len(lostDenials) == 0, denies: len(lostDenials) > 0}
 	i.result.Added.Groups = append(i.result.Added.Groups, name)
 	return nil
 }
@@ -388,7 +391,7 @@ func (i *importer) reconcileUser(wanted *iam.Identity, secret, wantedSecret stri
 		}
 		return i.iam.Directory().SetSecret(i.ctx, wanted.Name, wantedSecret)
 	})
-	i.users[wanted.Name] = ok
+	i.importedUsers[wanted.Name] = ok
 	if ok {
 		i.result.Added.Users = append(i.result.Added.Users, wanted.Name)
 	}
@@ -429,7 +432,7 @@ func (i *importer) groupsOf(user string) (groups, lost []string) {
 		if !slices.Contains(i.Groups[name].Members, user) {
 			continue
 		}
-		if g := i.groups[name]; g.usable {
+		if g := i.groupOutcomes[name]; g.usable {
 			groups = append(groups, name)
 		} else if g.denies {
 			lost = append(lost, "group "+name)

@@ -14,9 +14,9 @@ type operation struct {
 	// depend on the request.
 	needs []string
 	alias string // of the needs: MinIO's name of the operation in policies
-	// before are the actions of which the caller needs one before parse decrypts the document, which contains the names
-	// of what the request is about.
-	before []string
+	// needsAnyOf is checked before parse decrypts the document: the caller must have one of these actions on some
+	// resource. Only the document names the real resource.
+	needsAnyOf []string
 	// parse reads the parameters, sets the user, group or policy that they name in the form of IAM,
 	// and returns the task. The task runs only if the caller has the permissions.
 	parse     func(c *call) (task, error)
@@ -74,16 +74,16 @@ var operations = sync.OnceValue(func() map[string]operation {
 			alias: "admin:ListUserPolicies", parse: ofAll(listPolicies)},
 		"set-user-or-group-policy": {method: "PUT", parse: replacePolicies},
 		"idp/builtin/policy/attach": {
-			method:    "POST",
-			before:    needs("iam:AttachUserPolicy", "iam:AttachGroupPolicy"),
-			parse:     changePolicies(attaching),
-			encrypted: true,
+			method:     "POST",
+			needsAnyOf: needs("iam:AttachUserPolicy", "iam:AttachGroupPolicy"),
+			parse:      changePolicies(attaching),
+			encrypted:  true,
 		},
 		"idp/builtin/policy/detach": {
-			method:    "POST",
-			before:    needs("iam:DetachUserPolicy", "iam:DetachGroupPolicy"),
-			parse:     changePolicies(detaching),
-			encrypted: true,
+			method:     "POST",
+			needsAnyOf: needs("iam:DetachUserPolicy", "iam:DetachGroupPolicy"),
+			parse:      changePolicies(detaching),
+			encrypted:  true,
 		},
 		"idp/builtin/policy-entities": {method: "GET", needs: needs("iam:ListEntitiesForPolicy"),
 			alias: "admin:ListUserPolicies", parse: ofAll(policyEntities), encrypted: true},
@@ -107,7 +107,7 @@ var operations = sync.OnceValue(func() map[string]operation {
 		},
 
 		"add-service-account": {
-			method: "PUT", before: needs("iam:CreateAccessKey"), needs: needs("iam:CreateAccessKey"),
+			method: "PUT", needsAnyOf: needs("iam:CreateAccessKey"), needs: needs("iam:CreateAccessKey"),
 			alias: "admin:CreateServiceAccount", parse: addKey, encrypted: true,
 		},
 		"update-service-account": {method: "POST", needs: needs("iam:CreateAccessKey", "iam:UpdateAccessKey"),

@@ -14,8 +14,8 @@ import (
 // inside implements http.RoundTripper for requests that the gateway sends to itself, on behalf of the client that
 // sent another one.
 type inside struct {
-	s3 http.Handler
-	of *http.Request
+	s3    http.Handler
+	outer *http.Request
 }
 
 type insideKey struct{}
@@ -23,18 +23,19 @@ type insideKey struct{}
 // HasSent reports whether r is a part of an import or an export, and does not come from a client.
 func (s *Service) HasSent(r *request.Request) bool { return r.Context().Value(insideKey{}) != nil }
 
-// RoundTrip implements http.RoundTripper.
+// RoundTrip implements http.RoundTripper without a network: it calls this gateway's own S3 handler. The request appears
+// to come from the client of the outer request to the admin API.
 func (i inside) RoundTrip(out *http.Request) (*http.Response, error) {
 	r := out.Clone(context.WithValue(out.Context(), insideKey{}, true))
 	r.RequestURI = r.URL.RequestURI()
-	r.RemoteAddr = i.of.RemoteAddr
-	r.TLS = i.of.TLS
+	r.RemoteAddr = i.outer.RemoteAddr
+	r.TLS = i.outer.TLS
 	r.Host = cmp.Or(r.Host, r.URL.Host)
 	if r.Body == nil {
 		r.Body = http.NoBody
 	}
 	// With the headers of a proxy, policies see the same client address as in the outer request.
-	for name, values := range i.of.Header {
+	for name, values := range i.outer.Header {
 		namesClient := name == "Forwarded" || name == "X-Real-Ip"
 		if namesClient || strings.HasPrefix(name, "X-Forwarded-") {
 			r.Header[name] = values

@@ -40,31 +40,31 @@ type follower struct {
 
 // followers are the callers who follow the requests to this gateway with "mc admin trace".
 type followers struct {
-	mu     sync.Mutex
-	wanted map[chan []byte]*follower
-	any    atomic.Bool // so that requests are not delayed without followers
-	ended  bool
+	mu           sync.Mutex
+	byChannel    map[chan []byte]*follower
+	hasFollowers atomic.Bool // so that requests are not delayed without followers
+	ended        bool
 }
 
 // follow returns a channel that receives each request when it has ended, as a line of JSON, until leave is called.
 func (s *followers) follow(f *follower) (lines chan []byte, leave func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.wanted == nil {
-		s.wanted = map[chan []byte]*follower{}
+	if s.byChannel == nil {
+		s.byChannel = map[chan []byte]*follower{}
 	}
 	lines = make(chan []byte, maxUnsent)
 	if s.ended {
 		close(lines)
 		return lines, func() {}
 	}
-	s.wanted[lines] = f
-	s.any.Store(true)
+	s.byChannel[lines] = f
+	s.hasFollowers.Store(true)
 	return lines, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		delete(s.wanted, lines)
-		s.any.Store(len(s.wanted) > 0)
+		delete(s.byChannel, lines)
+		s.hasFollowers.Store(len(s.byChannel) > 0)
 	}
 }
 
@@ -73,15 +73,15 @@ func (s *followers) end() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.ended = true
-	for lines := range s.wanted {
+	for lines := range s.byChannel {
 		close(lines)
-		delete(s.wanted, lines)
+		delete(s.byChannel, lines)
 	}
 }
 
 // add sends a request that has ended to the callers of "mc admin trace".
 func (s *followers) add(o *request.Outcome) {
-	if !s.any.Load() {
+	if !s.hasFollowers.Load() {
 		return
 	}
 	line, err := json.Marshal(traced(o))
@@ -91,7 +91,7 @@ func (s *followers) add(o *request.Outcome) {
 	line = append(line, '\n')
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for lines, f := range s.wanted {
+	for lines, f := range s.byChannel {
 		unwanted := f.onlyFailed && o.Response.Status < http.StatusBadRequest
 		if unwanted || f.unsent.Load() >= maxUnsentBytes {
 			continue

@@ -45,7 +45,8 @@ func stream(secret string, salt []byte, algorithm byte) (*sio.Stream, error) {
 	return aead.Stream(passwordkey.Derive(secret, salt, argon2Passes))
 }
 
-// Decrypt returns the text of a document.
+// Decrypt decrypts a document of MinIO's admin API with the caller's secret. The document consists of a salt, one byte
+// for the algorithm, a nonce, and the ciphertext.
 func Decrypt(secret string, encrypted []byte) ([]byte, error) {
 	if len(encrypted) < headSize {
 		return nil, ErrSecret
