@@ -44,16 +44,9 @@ func (g *gateway) audit(o *request.Outcome) {
 	if isRefusedStranger && !g.refused.Allow(time.Now(), g.log) { // anyone can send these, so their rate is limited
 		return
 	}
-	// Records have the level info. For those that must appear in any case, the logger's level is lowered to that.
 	log := g.auditLog
-	isKnownOrAllowed := caller != nil || v.Allowed
-	isDenialBelowLevel := decision == "denied" && log.GetLevel() > zerolog.InfoLevel
-	switch {
-	case isKnownOrAllowed && g.rowOf[r.Op].administrative(r, v):
-		log = log.Level(zerolog.InfoLevel)
-	case user == identity.Anonymous: // scanners of the internet would fill the default log
-	case isDenialBelowLevel && g.denied.Allow(time.Now(), g.log):
-		log = log.Level(zerolog.InfoLevel)
+	if g.auditsAtAnyLevel(r, v, caller != nil, user, decision) {
+		log = log.Level(zerolog.InfoLevel) // the level of the records
 	}
 	line := log.Info().Str("log", "audit").Str("user", user)
 	if caller != nil && caller.WebIdentity != "" {
@@ -72,6 +65,21 @@ func (g *gateway) audit(o *request.Outcome) {
 	}
 	line.Str("decision", decision).Str("reason", v.Reason).Int("status", o.Response.Status).
 		Str("remote", r.Remote()).Str("request_id", r.ID).Msg("audit")
+}
+
+// auditsAtAnyLevel reports whether a request must be recorded even if the log level hides the audit log. That holds
+// for administrative operations, and for the denials of users up to a rate limit, which this call counts against.
+func (g *gateway) auditsAtAnyLevel(r *request.Request, v *request.Verdict, callerIsKnown bool,
+	user, decision string) bool {
+	isKnownOrAllowed := callerIsKnown || v.Allowed
+	if isKnownOrAllowed && g.rowOf[r.Op].administrative(r, v) {
+		return true
+	}
+	if user == identity.Anonymous { // scanners of the internet would fill the default log
+		return false
+	}
+	isHiddenDenial := decision == "denied" && g.auditLog.GetLevel() > zerolog.InfoLevel
+	return isHiddenDenial && g.denied.Allow(time.Now(), g.log)
 }
 
 // completeVerdict returns the verdict on a request, or a substitute if the request failed before the decision. A

@@ -20,13 +20,14 @@ func (c *Config) admitsAnybody() bool {
 // checkBrowser keeps pages of other websites from using the store through the browser of a visitor. They could do so
 // if the store is in open mode or has the default password.
 func (g *gateway) checkBrowser(w *frontend.Writer, r *request.Request, on *request.Resource) error {
-	switch {
-	// A service worker would stay in the browser, and could replace what the console shows.
-	case w.Isolate && r.Header.Get("Service-Worker") != "":
+	// w.Isolate is set at the console's address. A service worker there could replace what the console shows.
+	if w.Isolate && r.Header.Get("Service-Worker") != "" {
 		return s3err.AccessDenied.With("Objects at the address of the web console cannot be service workers.")
-	// There is no danger if the store needs secret credentials, from a CORS preflight, or from other programs than
-	// browsers.
-	case !g.cfg.admitsAnybody(), r.Method == http.MethodOptions, !browser.Sends(r.Header):
+	}
+	if !g.cfg.admitsAnybody() { // other websites do not know the credentials
+		return nil
+	}
+	if r.Method == http.MethodOptions || !browser.Sends(r.Header) { // a CORS preflight, or no browser
 		return nil
 	}
 	// A website can point its own host name at the store (DNS rebinding). With TLS, the certificate prevents that.

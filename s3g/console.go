@@ -26,19 +26,27 @@ func (g *gateway) consolePage(r *http.Request) http.Handler {
 		return nil
 	}
 	host := g.cfg.Proxies.Client(r).Host
+	if request.WebsiteBucket(host) != "" {
+		return nil
+	}
 	bucket := request.VirtualBucket(r.Context(), host, g.cfg.Domains)
+	if bucket == "" {
+		return g.consolePageByPath(r, host, isConsoleFile)
+	}
+	if r.URL.Path != "/" {
+		return nil
+	}
+	// With Ozone's parameter ?browser, a bucket's URL leads to its page in the console. Otherwise the result is nil.
+	domain := host[len(bucket)+len("."):]
+	return toBucketPage(r, "//"+domain, bucket)
+}
+
+// consolePageByPath returns the console, or a redirect to it, for a request whose host name has no bucket. It returns
+// nil if the request is for S3.
+func (g *gateway) consolePageByPath(r *http.Request, host string, isConsoleFile bool) http.Handler {
 	wantsConsole := isConsoleFile || r.URL.RequestURI() == "/"
 	atWrongPort := g.cfg.ConsoleAddress != "" && !frontend.AtConsoleAddress(r.Context())
 	switch {
-	case request.WebsiteBucket(host) != "":
-		return nil
-	// With Ozone's parameter ?browser, a bucket's URL leads to its page in the console. Without that parameter,
-	// toBucketPage returns nil, here and at the end.
-	case bucket != "" && r.URL.Path == "/":
-		domain := host[len(bucket)+len("."):]
-		return toBucketPage(r, "//"+domain, bucket)
-	case bucket != "":
-		return nil
 	case atWrongPort && wantsConsole:
 		return g.toConsoleAddress(r, host)
 	case isConsoleFile:
@@ -49,7 +57,7 @@ func (g *gateway) consolePage(r *http.Request) http.Handler {
 	case r.URL.Path == "/" && r.URL.RawQuery == "":
 		return http.RedirectHandler(console.Path, http.StatusSeeOther)
 	}
-	return toBucketPage(r, "", strings.Trim(r.URL.Path, "/"))
+	return toBucketPage(r, "", strings.Trim(r.URL.Path, "/")) // nil except for /BUCKET?browser
 }
 
 // toBucketPage redirects a request for a bucket with Ozone's parameter ?browser to the bucket's page in the console.

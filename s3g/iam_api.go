@@ -40,6 +40,23 @@ func (g *gateway) iamAPI() request.Endpoint {
 	}}
 }
 
+// iamParameters merges the parameters in the body of a request with those in its query. The body takes precedence.
+func iamParameters(body []byte, query url.Values) (url.Values, error) {
+	form, err := request.ParseQuery(string(body), request.MaxParameters)
+	if err != nil {
+		return nil, err
+	}
+	if form == nil {
+		form = url.Values{}
+	}
+	for name, values := range query {
+		if form[name] == nil {
+			form[name] = values
+		}
+	}
+	return form, nil
+}
+
 // serveIAM handles requests to IAM and STS: POST /, or GET / with the parameter Action. It reads the body before it
 // authenticates the caller, because the signature covers the hash of the body, and most clients do not send that hash.
 func (g *gateway) serveIAM(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
@@ -63,19 +80,10 @@ func (g *gateway) serveIAM(w http.ResponseWriter, r *request.Request, on *reques
 			return err
 		}
 	}
-	form, err := request.ParseQuery(string(body), request.MaxParameters)
+	form, err := iamParameters(body, r.Query)
 	if err != nil {
 		return err
 	}
-	if form == nil {
-		form = url.Values{}
-	}
-	for name, values := range r.Query {
-		if form[name] == nil {
-			form[name] = values
-		}
-	}
-	q := &iam.Request{ID: r.ID, Form: form, ConditionKeys: &access.ConditionKeys{R: r}, Open: !g.cfg.Secure}
 	if refusal != nil {
 		r.Record.Failed(refusal)
 		iam.WriteError(w, r.ID, form.Get("Version"), refusal)
@@ -85,10 +93,10 @@ func (g *gateway) serveIAM(w http.ResponseWriter, r *request.Request, on *reques
 	if err := g.admitIAM(r, form.Get("Action")); err != nil {
 		return err
 	}
-	q.Caller = r.Caller
-	q.AccessKey = r.Auth.AccessKey
-	q.Secret = r.Secret
-	q.Token = r.Token
+	q := &iam.Request{
+		ID: r.ID, Form: form, ConditionKeys: &access.ConditionKeys{R: r}, Open: !g.cfg.Secure,
+		Caller: r.Caller, AccessKey: r.Auth.AccessKey, Secret: r.Secret, Token: r.Token,
+	}
 	// Serve sends the response, also after an error. Its result, nil for a success, is only for the logs.
 	r.Record.Failed(g.access.IAM.Serve(r.Context(), w, q))
 	// Serve has filled in its decision in q. For a user of an identity provider, it has also set the caller.

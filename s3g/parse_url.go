@@ -124,20 +124,18 @@ func (g *gateway) selector(q url.Values) (string, error) {
 func (row *row) checkParams(q url.Values, r *http.Request) error {
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
 	isOtherAPI := row.level == request.Query || row.level == request.MinIOAdmin // one row for many operations
+	ignoresUnknown := reads || isOtherAPI
 	for name, values := range q {
 		switch {
 		case name == row.sub, slices.Contains(row.params, name), ignoredParam(name):
 			continue
-		// Only objects have versions, so here even a read is refused.
-		case name == "versionId" && row.level != request.Object:
-			return s3err.Argument(name, values[0], "This operation does not accept a version-id.")
-		case reads, isOtherAPI:
-			continue
-		case name == "versionId" && acceptsVersion(r):
-			continue
 		case name == "versionId":
-			return s3err.Argument(name, values[0], "This operation does not accept a version-id.")
-		default:
+			tolerated := ignoresUnknown || acceptsVersion(r)
+			// Only objects have versions, so for anything else even a read is refused.
+			if row.level != request.Object || !tolerated {
+				return s3err.Argument(name, values[0], "This operation does not accept a version-id.")
+			}
+		case !ignoresUnknown:
 			return s3err.NotImplemented.Withf("The query parameter %q of %s is not implemented.", name, row.op)
 		}
 	}

@@ -23,13 +23,7 @@ func (s *Server) watchSignIn(ctx context.Context) {
 		if !recorded && s.ready() == nil {
 			recorded = service.RecordSecrets(ctx) == nil
 		}
-		service.CheckSignOn(ctx)
-		reason := service.SignOnTrouble()
-		beginsToFail := reason != "" && !failing
-		if beginsToFail && ctx.Err() == nil {
-			s.log.Warn().Str("provider", s.cfg.SingleSignOn.ConfigURL).Str("reason", reason).Msg("single sign-on fails")
-		}
-		failing = reason != ""
+		failing = s.probeSignOn(ctx, failing)
 		if recorded && service.HasHadSeveralRootPasswords() {
 			// After a change of root's password, the former one works until the last gateway has the new one. So the
 			// gateways are compared until they agree, and again whenever IAM says that another password is in use.
@@ -43,6 +37,20 @@ func (s *Server) watchSignIn(ctx context.Context) {
 		case <-probe:
 		}
 	}
+}
+
+// probeSignOn reports whether the provider of single sign-on fails. It logs a warning when a failure begins.
+func (s *Server) probeSignOn(ctx context.Context, wasFailing bool) (failing bool) {
+	service := s.gateway.access.IAM
+	service.CheckSignOn(ctx)
+	reason := service.SignOnTrouble()
+	if reason == "" {
+		return false
+	}
+	if !wasFailing && ctx.Err() == nil {
+		s.log.Warn().Str("provider", s.cfg.SingleSignOn.ConfigURL).Str("reason", reason).Msg("single sign-on fails")
+	}
+	return true
 }
 
 // compareRootPasswords records and reports whether all gateways have this gateway's root password. A revocation of root

@@ -37,8 +37,8 @@ func ParseXML(r io.Reader) ([]Property, error) {
 	limited := &io.LimitedReader{R: r, N: maxFile + 1}
 	d := xml.NewDecoder(limited)
 	var props []Property
-	depth := 0    // 1 inside <configuration>; never more, because parseProperty consumes a whole property
-	seen := false // <configuration> has begun
+	inRoot := false // between <configuration> and its end tag
+	seen := false   // <configuration> has begun
 	for {
 		tok, err := d.Token()
 		if limited.N <= 0 {
@@ -55,11 +55,11 @@ func ParseXML(r io.Reader) ([]Property, error) {
 		}
 		switch t := tok.(type) {
 		case xml.StartElement:
-			if depth == 0 {
+			if !inRoot {
 				if t.Name.Local != "configuration" || seen {
 					return nil, at(d, "want one <configuration> element, got <%s>", t.Name.Local)
 				}
-				depth = 1
+				inRoot = true
 				seen = true
 				continue
 			}
@@ -68,8 +68,8 @@ func ParseXML(r io.Reader) ([]Property, error) {
 				return nil, err
 			}
 			props = append(props, p)
-		case xml.EndElement:
-			depth--
+		case xml.EndElement: // of the root, because parseProperty consumes a whole property
+			inRoot = false
 		case xml.CharData:
 			if s := strings.TrimSpace(string(t)); s != "" {
 				return nil, at(d, "text outside of a property: %.40q", s)

@@ -212,16 +212,19 @@ func (l *Log) settle(id batchID, n int, err error) {
 	switch {
 	case err != nil && now.Sub(b.since) > maxAge+l.interval: // retried for too long: give up
 		l.lost(float64(bytes.Count(b.lines, []byte("\n"))))
-		n = len(b.lines)
+		l.dropLines(id, len(b.lines), now)
 	case err != nil:
 		b.next = now.Add(retryTime)
-		return
-	case n == 0 && len(b.lines) >= maxObject: // it has filled up while store ran, and stays due
-		return
-	case n == 0: // still collecting
+	case n != 0:
+		l.dropLines(id, n, now)
+	case len(b.lines) < maxObject: // still collecting; a batch that has filled up meanwhile stays due
 		b.next = b.since.Add(l.interval)
-		return
 	}
+}
+
+// dropLines removes the first n bytes of a batch. The remaining lines begin a new interval. The caller holds l.mu.
+func (l *Log) dropLines(id batchID, n int, now time.Time) {
+	b := l.batches[id]
 	l.size -= n
 	b.lines = bytes.Clone(b.lines[n:]) // those added while store ran; the copy frees the memory of the others
 	if len(b.lines) == 0 {

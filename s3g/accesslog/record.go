@@ -126,25 +126,32 @@ var resources = map[string]string{
 // Operation returns AWS's name of an operation, such as REST.GET.OBJECT. sub is the query parameter
 // that selects it.
 func Operation(method, sub string, ofObject, isCopy bool) string {
-	resource, renamed := resources[sub]         // AWS's name, if it differs from the parameter
+	resource := resourceName(method, sub, ofObject)
+	if isCopy {
+		return "REST.COPY." + resource
+	}
+	return "REST." + method + "." + resource
+}
+
+// resourceName returns the last part of AWS's name of an operation, such as OBJECT in REST.GET.OBJECT. sub is the
+// query parameter that selects the operation.
+func resourceName(method, sub string, ofObject bool) string {
 	aboutObject := ofObject || method == "POST" // forms are sent to the bucket
 	needsObjectPrefix := sub == "tagging" || sub == "attributes"
 	switch {
 	case method == "OPTIONS":
-		resource = "PREFLIGHT"
+		return "PREFLIGHT"
 	case sub == "uploadId" && method == "PUT":
-		resource = "PART"
+		return "PART"
 	case sub == "" && aboutObject:
-		resource = "OBJECT"
+		return "OBJECT"
 	case sub == "":
-		resource = "BUCKET"
+		return "BUCKET"
 	case ofObject && needsObjectPrefix:
-		resource = "OBJECT_" + strings.ToUpper(sub)
-	case !renamed:
-		resource = strings.ToUpper(strings.ReplaceAll(sub, "-", "_"))
+		return "OBJECT_" + strings.ToUpper(sub)
 	}
-	if isCopy {
-		method = "COPY"
+	if name, irregular := resources[sub]; irregular {
+		return name
 	}
-	return "REST." + method + "." + resource
+	return strings.ToUpper(strings.ReplaceAll(sub, "-", "_"))
 }

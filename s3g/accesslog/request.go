@@ -53,9 +53,13 @@ func (s *Service) AddRequest(o *request.Outcome) {
 		line.TLSVersion = strings.Replace(tls.VersionName(r.TLS.Version), "TLS ", "TLSv", 1)
 	}
 	s.Add(line)
-	// DeleteObjects also gets a line for each key. Those lines omit the URL and the headers, whose repetition would let
-	// one small request fill the log.
-	for _, d := range o.Deletions {
+	s.addDeletions(line, o.Deletions)
+}
+
+// addDeletions adds a line for each key of DeleteObjects, based on the line of the request. These lines omit the URL
+// and the headers, whose repetition would let one small request fill the log.
+func (s *Service) addDeletions(line *Record, deletions []request.Deletion) {
+	for _, d := range deletions {
 		one := *line
 		one.Operation = "BATCH.DELETE.OBJECT"
 		one.Key = d.Key

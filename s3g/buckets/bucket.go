@@ -115,17 +115,19 @@ func (s *Service) CreateBucket(w http.ResponseWriter, r *request.Request, on *re
 // effect.
 func ReadNewBucket(r *request.Request) (*request.Gives, error) {
 	raw, err := request.ReadDocument(r, request.MaxXML)
-	isEmpty := err == nil && len(raw) == 0
-	if isEmpty || errors.Is(err, s3err.MissingContentLength) {
+	switch {
+	case errors.Is(err, s3err.MissingContentLength): // the request has no body
+		return new(request.Gives), nil
+	case err != nil:
+		return new(request.Gives), err
+	case len(raw) == 0:
 		return new(request.Gives), nil
 	}
 	doc := new(s3xml.CreateBucketConfiguration)
-	if err == nil {
-		err = s3xml.Unmarshal(raw, doc)
+	if err := s3xml.Unmarshal(raw, doc); err != nil {
+		return new(request.Gives), err
 	}
 	switch {
-	case err != nil:
-		return new(request.Gives), err
 	case doc.Location != nil || doc.Bucket != nil:
 		// "session" selects the advice for directory buckets in the message.
 		return new(request.Gives), request.NotImplemented("CreateBucket of a directory bucket", "session")

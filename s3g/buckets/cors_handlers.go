@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/security/browser"
@@ -40,21 +39,29 @@ func (s *Service) FindCORS(r *request.Request, on *request.Resource) {
 // returns those from the gateway's configuration, s.defaultCORS.
 func (s *Service) RulesOf(r *request.Request, on *request.Resource) (rules cors.Rules, ok bool, err error) {
 	if r.Bucket != "" {
-		var b client.Bucket
-		if b, err = s.access.BucketOf(r, on); err == nil {
-			rules, ok, err = s.cors.Of(r.Context(), b)
+		rules, ok, err = s.bucketCORS(r, on)
+		if ok {
+			return rules, true, err
 		}
-	}
-	// The configured rules also apply to a bucket that does not exist, such as one that a page wants to create.
-	useConfigured := errors.Is(err, ozerr.BucketNotFound) && s.defaultCORS != nil
-	failed := err != nil && !useConfigured
-	if ok || failed {
-		return rules, ok, err
+		// The default rules also apply to a bucket that does not exist, such as one that a page wants to create.
+		defaultApplies := errors.Is(err, ozerr.BucketNotFound) && s.defaultCORS != nil
+		if err != nil && !defaultApplies {
+			return rules, false, err
+		}
 	}
 	if s.cfg.LocalPagesOnly && browser.Page(r.Header, r.Host) != "" { // a page of the internet
 		return nil, false, nil
 	}
 	return s.defaultCORS, s.defaultCORS != nil, nil
+}
+
+// bucketCORS returns the CORS rules that are stored with the bucket of r, and whether there are any.
+func (s *Service) bucketCORS(r *request.Request, on *request.Resource) (rules cors.Rules, ok bool, err error) {
+	b, err := s.access.BucketOf(r, on)
+	if err != nil {
+		return nil, false, err
+	}
+	return s.cors.Of(r.Context(), b)
 }
 
 // AllowOrigin sets the CORS headers of the response to a request of a web page, whether it

@@ -130,27 +130,31 @@ func lifecycleRule(x *s3xml.LifecycleRule) (*expiration.Rule, error) {
 
 // readFilter reads the filter of a rule: either the older Prefix element of the rule, or a Filter
 // with at most one element. As on MinIO, a rule with neither selects all objects.
-func readFilter(r *expiration.Rule, x *s3xml.LifecycleRule) (err error) {
-	f := s3xml.LifecycleConditions{Prefix: x.Prefix}
+func readFilter(r *expiration.Rule, x *s3xml.LifecycleRule) error {
+	// r also records which form the XML has, because GET must return a rule as it was sent.
 	switch {
 	case x.Prefix != nil && x.Filter != nil:
 		return s3err.MalformedXML
-	case x.Filter == nil: // the form is stored, because a rule must come back as it was sent
+	case x.Filter == nil:
 		r.V1Prefix = x.Prefix != nil
 		r.NoFilter = x.Prefix == nil
+		return readFilterConditions(r, &s3xml.LifecycleConditions{Prefix: x.Prefix})
 	case x.Filter.And == nil:
-		f = x.Filter.LifecycleConditions
-		if countConditions(&f) > 1 {
+		if countConditions(&x.Filter.LifecycleConditions) > 1 {
 			return s3err.MalformedXML
 		}
-	default:
-		// And joins at least two conditions, and no other condition may stand beside it.
-		f = *x.Filter.And
-		if countConditions(&f) < 2 || countConditions(&x.Filter.LifecycleConditions) > 0 {
-			return s3err.MalformedXML
-		}
-		r.FilterAnd = true
+		return readFilterConditions(r, &x.Filter.LifecycleConditions)
 	}
+	// And joins at least two conditions, and no other condition may stand beside it.
+	if countConditions(x.Filter.And) < 2 || countConditions(&x.Filter.LifecycleConditions) > 0 {
+		return s3err.MalformedXML
+	}
+	r.FilterAnd = true
+	return readFilterConditions(r, x.Filter.And)
+}
+
+// readFilterConditions checks the prefix, the tags and the size limits of a filter, and stores them in r.
+func readFilterConditions(r *expiration.Rule, f *s3xml.LifecycleConditions) (err error) {
 	if f.Prefix != nil {
 		if len(*f.Prefix) > maxRulePrefix {
 			return s3err.InvalidRequest.With("The maximum size of a prefix is 1024.")
@@ -225,12 +229,14 @@ func readExpiration(r *expiration.Rule, x *s3xml.LifecycleRule) (err error) {
 		r.ExpireDays, err = positiveDays(*e.Days, "'Days' for Expiration action must be a positive integer")
 	case e.Date != nil:
 		r.ExpireDateNs, err = midnight(*e.Date)
-	// What remains is ExpiredObjectDeleteMarker. Delete markers have no tags and no size to filter by.
-	case len(r.Tags) > 0:
-		return s3err.InvalidRequest.With("ExpiredObjectDeleteMarker cannot be specified with Tags.")
-	case filtersBySize(r):
-		return s3err.InvalidRequest.With("ExpiredObjectDeleteMarker cannot be specified with Object Size.")
 	default:
+		// Delete markers have no tags and no size to filter by.
+		if len(r.Tags) > 0 {
+			return s3err.InvalidRequest.With("ExpiredObjectDeleteMarker cannot be specified with Tags.")
+		}
+		if filtersBySize(r) {
+			return s3err.InvalidRequest.With("ExpiredObjectDeleteMarker cannot be specified with Object Size.")
+		}
 		r.ExpireDeleteMarker = e.ExpiredObjectDeleteMarker
 	}
 	return err
@@ -242,15 +248,15 @@ func readNoncurrent(r *expiration.Rule, x *s3xml.LifecycleRule) (err error) {
 	if e == nil {
 		return nil
 	}
-	switch {
-	case e.NoncurrentDays != nil:
+	if e.NoncurrentDays == nil && e.NewerNoncurrentVersions == nil { // as on MinIO, one of the two is enough
+		return s3err.MalformedXML
+	}
+	if e.NoncurrentDays != nil {
 		r.NoncurrentDays, err = positiveDays(*e.NoncurrentDays,
 			"'NoncurrentDays' for NoncurrentVersionExpiration action must be a positive integer")
-	case e.NewerNoncurrentVersions == nil: // as on MinIO, one of the two elements is enough
-		err = s3err.MalformedXML
-	}
-	if err != nil {
-		return err
+		if err != nil {
+			return err
+		}
 	}
 	r.NoncurrentKeep, err = keptNewer(r, e.NewerNoncurrentVersions)
 	return err

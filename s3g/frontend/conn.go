@@ -148,17 +148,27 @@ func (c *conn) Write(p []byte) (int, error) {
 			return len(p), err
 		}
 	}
-	if c.joining { // a second write is certain to follow, and both get one system call
+	switch {
+	case c.joining: // a second write is certain to follow, and both get one system call
 		c.joining = false
-		c.held, _ = c.buffers.Get().(*bytes.Buffer)
-		if c.held == nil {
-			c.held = new(bytes.Buffer)
-		}
-		return c.held.Write(p)
+		return c.holdBack(p)
+	case c.held != nil:
+		return c.writeWithHeld(p)
 	}
+	return c.write(p)
+}
+
+// holdBack keeps p in a pooled buffer until the next write.
+func (c *conn) holdBack(p []byte) (int, error) {
+	c.held, _ = c.buffers.Get().(*bytes.Buffer)
 	if c.held == nil {
-		return c.write(p)
+		c.held = new(bytes.Buffer)
 	}
+	return c.held.Write(p)
+}
+
+// writeWithHeld sends the bytes of holdBack and p in one write. It returns how many bytes of p were sent.
+func (c *conn) writeWithHeld(p []byte) (int, error) {
 	both := c.held
 	heldBytes := both.Len()
 	c.held = nil
@@ -166,7 +176,7 @@ func (c *conn) Write(p []byte) (int, error) {
 	n, err := c.write(both.Bytes())
 	both.Reset()
 	c.buffers.Put(both)
-	return max(n-heldBytes, 0), err // the first call has already reported the held bytes as written
+	return max(n-heldBytes, 0), err // holdBack has already reported the held bytes as written
 }
 
 // write writes all of p, unless the client receives less than minRate. It judges the rate in rounds of half the stall

@@ -58,19 +58,24 @@ func (s *Service) locateListing(r *request.Request) error {
 	if err != nil {
 		return err
 	}
-	var list lister = snapshotpath.Index
-	if isIndex { // it needs the permissions for the past of the whole bucket
+	if isIndex {
+		// The index needs the permissions for the past of the whole bucket.
 		r.Folder = snapshotpath.Folder{Prefix: prefix, At: client.PointInTime{Time: r.Start}}
-		if r.Query.Get("delimiter") == "" { // it shows the keys of snapshots of any age
+		if r.Query.Get("delimiter") == "" { // the listing shows the keys of snapshots of any age
 			r.Folder.At = client.PointInTime{Index: 1} // the earliest that there can be
 		}
-	} else {
-		r.Folder, err = snapshotpath.Of(r.Context(), s.Store, r.BucketRef(), prefix)
-		if r.Folder.At.IsZero() { // an ordinary prefix, or an error
-			return err
-		}
-		list = r.Folder.List
+		useLister(r, snapshotpath.Index)
+		return nil
 	}
-	r.Request = r.WithContext(context.WithValue(r.Context(), listerKey{}, list))
+	r.Folder, err = snapshotpath.Of(r.Context(), s.Store, r.BucketRef(), prefix)
+	if r.Folder.At.IsZero() { // an ordinary prefix, or an error
+		return err
+	}
+	useLister(r, r.Folder.List)
 	return nil
+}
+
+// useLister makes Store answer the listing of r with list.
+func useLister(r *request.Request, list lister) {
+	r.Request = r.WithContext(context.WithValue(r.Context(), listerKey{}, list))
 }

@@ -151,7 +151,8 @@ func (s *Service) readUndo(r *request.Request, on *request.Resource) (o client.U
 		Prefix: q.Get("prefix"), By: q.Get("by"), DeletedBy: q.Get("deleted-by"),
 		Exact: q.Has("exact"), LockFiles: q.Has("all"), AcceptIncomplete: true,
 	}
-	if o.After, err = base64.RawURLEncoding.DecodeString(q.Get("after")); err != nil || o.At.IsZero() {
+	o.After, err = base64.RawURLEncoding.DecodeString(q.Get("after"))
+	if err != nil || o.At.IsZero() {
 		return o, sel, s3err.InvalidRequest.With(
 			"An undo needs a time or a snapshot, and the token of its previous page.")
 	}
@@ -201,10 +202,18 @@ func (s *Service) allowStep(r *request.Request, on *request.Resource, at client.
 		}
 		return s.Access.Allow(put, on, "s3:DeleteObject", ref)
 	}
+	return s.allowCopyFromPast(put, on, at, o)
+}
+
+// allowCopyFromPast decides whether the caller may read the version o at a point in time, and write it again with its
+// tags, ACL and lock. put is the request that would write it. The result is the first denial.
+func (s *Service) allowCopyFromPast(put *request.Request, on *request.Resource, at client.PointInTime,
+	o client.Object) error {
+	b := o.Bucket
 	if b.ObjectOwnership == authz.BucketOwnerEnforced { // the ACL has no effect
 		o.ACL = nil
 	}
-	if o.Retention != nil && o.Retention.Until.Before(r.Start) { // an expired retention needs no permission
+	if o.Retention != nil && o.Retention.Until.Before(put.Start) { // an expired retention needs no permission
 		o.Retention = nil
 	}
 	read := access.Need{Action: "s3:GetObject", Bucket: b, Ref: put.KeyRef(), Object: &o}

@@ -29,12 +29,16 @@ func uploadChecksum(h http.Header) (algorithm, kind string, err error) {
 			"The x-amz-checksum-type header can only be used with the x-amz-checksum-algorithm header.")
 	case algorithm == "":
 		return "", "", nil
-	case kind == "" && algorithm == request.DefaultChecksum:
-		return algorithm, request.FullObject, nil
-	case kind == "":
+	}
+	canBeComposite := algorithm != request.DefaultChecksum // CRC64NVME
+	canBeFull := strings.HasPrefix(algorithm, "CRC")
+	switch {
+	case kind == "" && canBeComposite:
 		return algorithm, request.Composite, nil
-	case kind == request.Composite && algorithm == request.DefaultChecksum,
-		kind == request.FullObject && !strings.HasPrefix(algorithm, "CRC"):
+	case kind == "":
+		return algorithm, request.FullObject, nil
+	case kind == request.Composite && !canBeComposite,
+		kind == request.FullObject && !canBeFull:
 		return "", "", s3err.InvalidRequest.Withf("The %s checksum type cannot be used with the %s checksum algorithm.",
 			kind, strings.ToLower(algorithm))
 	}
@@ -80,40 +84,49 @@ func objectChecksums(h http.Header, kind string) ([]client.Checksum, error) {
 	return sums, nil
 }
 
-// addComposite computes the object's checksum from those of the listed parts, if om cannot do so for the upload's
-// algorithm, and puts it into o.Computed. It also compares the result with the checksum that the client expects. The
-// client's checksums of the parts can be used for this, because om compares them with the stored ones.
+// addComposite handles the checksum of a multipart object for the newer algorithms, which om does not know. It
+// computes the checksum, puts it into o.Computed, and compares it with the one that the client expects.
 func addComposite(o *client.CompleteOptions, up *client.Upload, parts []client.Part) error {
-	expected := o.Checksums
-	if len(expected) > 0 && !client.CombinesChecksum(expected[0].Algorithm) {
-		o.Checksums = nil // om cannot verify this one, so it is compared below
-		// An upload without an id no longer exists, so its algorithm is unknown. om then repeats its first response.
-		if up.ID != "" && up.ChecksumAlgorithm != expected[0].Algorithm {
+	expected := o.Checksums // at most one
+	gatewayCompares := len(expected) > 0 && !client.CombinesChecksum(expected[0].Algorithm)
+	if gatewayCompares {
+		o.Checksums = nil           // om must not be asked to compare it
+		uploadExists := up.ID != "" // otherwise the request may be a repetition, which om answers
+		if uploadExists && up.ChecksumAlgorithm != expected[0].Algorithm {
 			return s3err.InvalidRequest.Withf("The parts have no %s checksums to compare with.", expected[0].Algorithm)
 		}
 	}
-	if client.CombinesChecksum(up.ChecksumAlgorithm) { // also true without an algorithm
+	omComputes := client.CombinesChecksum(up.ChecksumAlgorithm) // also true without an algorithm
+	if omComputes {
 		return nil
 	}
-	sums := make([]string, len(parts))
-	for i := range parts {
-		at := slices.IndexFunc(parts[i].Checksums,
-			func(c client.Checksum) bool { return c.Algorithm == up.ChecksumAlgorithm })
-		if at < 0 {
-			return s3err.InvalidRequest.Withf("The upload was created using a %s checksum. The "+
-				"complete request must include the checksum for each part. It was missing for part %d in the request.",
-				strings.ToLower(up.ChecksumAlgorithm), parts[i].Number)
-		}
-		sums[i] = parts[i].Checksums[at].Value
+	// The client's checksums of the parts can be trusted here, because om compares them with the stored ones.
+	sums, err := listedChecksums(parts, up.ChecksumAlgorithm)
+	if err != nil {
+		return err
 	}
 	o.Computed = &client.Checksum{Algorithm: up.ChecksumAlgorithm, Type: request.Composite,
 		Value: payload.Composite(up.ChecksumAlgorithm, sums)}
-	comparesHere := o.Checksums == nil && len(expected) > 0
 	// A composite checksum may end with the number of parts, such as "-3", which is not compared.
-	if comparesHere && withoutCount(expected[0].Value) != withoutCount(o.Computed.Value) {
+	if gatewayCompares && withoutCount(expected[0].Value) != withoutCount(o.Computed.Value) {
 		return wrongChecksum(up.ChecksumAlgorithm)
 	}
 	return nil
+}
+
+// listedChecksums returns the checksum with that algorithm of each part. It fails if the client has left one out.
+func listedChecksums(parts []client.Part, algorithm string) ([]string, error) {
+	sums := make([]string, len(parts))
+	for i := range parts {
+		at := slices.IndexFunc(parts[i].Checksums, func(c client.Checksum) bool { return c.Algorithm == algorithm })
+		if at < 0 {
+			return nil, s3err.InvalidRequest.Withf("The upload was created using a %s checksum. The "+
+				"complete request must include the checksum for each part. It was missing for part %d in the request.",
+				strings.ToLower(algorithm), parts[i].Number)
+		}
+		sums[i] = parts[i].Checksums[at].Value
+	}
+	return sums, nil
 }
 
 func wrongChecksum(algorithm string) error {

@@ -245,9 +245,10 @@ func replaceRedirect(o *client.CopyOptions, from client.Meta) {
 	// om keeps or replaces the metadata as a whole, so it gets an edited copy of the source's.
 	headers := map[string]string{}
 	maps.Copy(headers, from.Headers)
-	headers[request.RedirectHeader] = to
 	if to == "" {
 		delete(headers, request.RedirectHeader)
+	} else {
+		headers[request.RedirectHeader] = to
 	}
 	o.ReplaceMetadata = true
 	o.Meta.Metadata = from.Metadata
@@ -261,9 +262,13 @@ func sharable(from *client.Object, spec encryption.Spec) bool {
 	if from.Parts.LastNumber() >= maxParts && from.Size <= request.MaxPart {
 		return false
 	}
-	// Either both must be encrypted, or neither.
-	if from.Encryption == nil || spec.Empty() {
-		return from.Encryption == nil && spec.Empty()
+	sourceIsPlain := from.Encryption == nil
+	copyIsPlain := spec.Empty()
+	if sourceIsPlain != copyIsPlain { // the bytes must be encrypted or decrypted
+		return false
+	}
+	if sourceIsPlain {
+		return true
 	}
 	// With SSE-S3, clients verify that the ETag of an object without parts is the MD5 of its bytes. Sources with SSE-C
 	// or SSE-KMS have random ETags.

@@ -63,19 +63,25 @@ func ReadRetention(r *request.Request) (*request.Gives, error) {
 	if err := request.ReadDigested(r, doc); err != nil {
 		return &request.Gives{Lock: change}, err
 	}
-	until, err := time.Parse(time.RFC3339, doc.RetainUntilDate)
-	switch {
-	case doc.Mode == "" && doc.RetainUntilDate == "": // an empty document removes the retention
-		change.Retention = new(client.Retention)
-		err = nil
-	case err != nil || !request.RetentionMode(doc.Mode):
-		err = s3err.MalformedXML
-	case !until.After(r.Start):
-		err = s3err.Argument("RetainUntilDate", doc.RetainUntilDate, "The retain until date must be in the future!")
-	default:
-		change.Retention = &client.Retention{Mode: doc.Mode, Until: until}
-	}
+	var err error
+	change.Retention, err = parseRetention(doc, r.Start)
 	return &request.Gives{Lock: change}, err
+}
+
+// parseRetention checks and converts the document of PUT ?retention.
+func parseRetention(doc *s3xml.Retention, now time.Time) (*client.Retention, error) {
+	if doc.Mode == "" && doc.RetainUntilDate == "" { // an empty document removes the retention
+		return new(client.Retention), nil
+	}
+	until, err := time.Parse(time.RFC3339, doc.RetainUntilDate)
+	if err != nil || !request.RetentionMode(doc.Mode) {
+		return nil, s3err.MalformedXML
+	}
+	if !until.After(now) {
+		return nil, s3err.Argument("RetainUntilDate", doc.RetainUntilDate,
+			"The retain until date must be in the future!")
+	}
+	return &client.Retention{Mode: doc.Mode, Until: until}, nil
 }
 
 // GetObjectLegalHold handles GET ?legal-hold.

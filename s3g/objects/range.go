@@ -34,14 +34,7 @@ func parseRange(header string, size int64) (s span, ok bool, err error) {
 		return span{}, false, nil
 	}
 	if first == "" { // "bytes=-500" means the last 500 bytes
-		n := min(request.Number(last), size)
-		switch {
-		case request.Number(last) == 0:
-			return span{}, false, unsatisfiable(header, size)
-		case size == 0: // the last n bytes of an empty object
-			return span{}, false, nil
-		}
-		return span{size - n, n}, true, nil
+		return suffixRange(header, request.Number(last), size)
 	}
 	from := request.Number(first)
 	to := size - 1 // "bytes=500-" reaches to the end
@@ -71,6 +64,18 @@ func cutPrefixFold(s, prefix string) (string, bool) {
 		return s, false
 	}
 	return s[len(prefix):], true
+}
+
+// suffixRange is parseRange for a header that asks for the last n bytes of an object.
+func suffixRange(header string, n, size int64) (s span, ok bool, err error) {
+	switch {
+	case n == 0:
+		return span{}, false, unsatisfiable(header, size)
+	case size == 0: // a Content-Range cannot describe zero bytes, so the header is ignored
+		return span{}, false, nil
+	}
+	n = min(n, size)
+	return span{size - n, n}, true, nil
 }
 
 // copyRange parses x-amz-copy-source-range, which is stricter than Range: it needs both ends, and

@@ -42,17 +42,20 @@ func readClaims(r *http.Request, objectChecksums bool) (claims, error) {
 	c := claims{size: r.ContentLength}
 	steps := []func(*claims, *http.Request) error{
 		(*claims).readSHA256, (*claims).readSize, (*claims).readMD5, (*claims).readTrailer,
-		(*claims).readChecksum, (*claims).checkSDKAlgorithm,
-	}
-	if objectChecksums {
-		steps = steps[:4] // without readChecksum and checkSDKAlgorithm
 	}
 	for _, read := range steps {
 		if err := read(&c, r); err != nil {
 			return c, err
 		}
 	}
-	return c, nil
+	if objectChecksums {
+		return c, nil
+	}
+	if err := c.readChecksum(r); err != nil {
+		return c, err
+	}
+	err := c.checkSDKAlgorithm(r)
+	return c, err
 }
 
 // readSHA256 reads x-amz-content-sha256. The value is either the hash of the body, or a keyword such as

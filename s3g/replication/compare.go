@@ -116,10 +116,13 @@ func (v *version) compareContent(ctx context.Context, remote s3client.Version) e
 		return err
 	}
 	defer resp.Body.Close()
-	if _, err = io.Copy(theirs, resp.Body); err == nil && !bytes.Equal(ours.Sum(nil), theirs.Sum(nil)) {
+	if _, err := io.Copy(theirs, resp.Body); err != nil {
+		return err
+	}
+	if !bytes.Equal(ours.Sum(nil), theirs.Sum(nil)) {
 		return errNewer
 	}
-	return err
+	return nil
 }
 
 // sendAttributes sends the tags and locks of a version whose content the target already has.

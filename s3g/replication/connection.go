@@ -74,21 +74,28 @@ func (s *sender) report() client.JobReport {
 
 // follow stores the latest state of a target, and connects on the first call. It returns
 // errTargetChanged if the target was removed, enabled or disabled, or has a new address.
-func (s *sender) follow(t *client.Target) (err error) {
+func (s *sender) follow(t *client.Target) error {
 	if t.ID == 0 { // the target was removed
 		return errTargetChanged
 	}
-	if s.remote != nil {
-		old := s.target.Load()
-		if t.TargetAddress != old.TargetAddress || t.Enabled != old.Enabled {
-			return errTargetChanged
-		}
-	} else {
-		s.large = make(chan struct{}, maxLarge)
-		if s.remote, err = connect(t.TargetAddress, s.Authorities, s.Transport); err == nil {
-			s.remote.Replicates = true
-			s.remote.Guard = s.lease.Err // no request is sent once the lease has ended
-		}
+	if s.remote == nil {
+		return s.connectTo(t)
+	}
+	old := s.target.Load()
+	if t.TargetAddress != old.TargetAddress || t.Enabled != old.Enabled {
+		return errTargetChanged
+	}
+	s.target.Store(t)
+	return nil
+}
+
+// connectTo creates the sender's client of a target. It stores the target's state even if that fails.
+func (s *sender) connectTo(t *client.Target) (err error) {
+	s.large = make(chan struct{}, maxLarge)
+	s.remote, err = connect(t.TargetAddress, s.Authorities, s.Transport)
+	if err == nil {
+		s.remote.Replicates = true
+		s.remote.Guard = s.lease.Err // no request is sent once the lease has ended
 	}
 	s.target.Store(t)
 	return err
@@ -106,7 +113,10 @@ func (s *sender) sendPatiently(ctx context.Context, change client.Unsent) (int64
 	for tried := 1; ; {
 		began := time.Now()
 		sent, err := s.send(ctx, change)
-		if _, final := errors.AsType[refusal](err); err == nil || final {
+		if err == nil {
+			return sent, nil
+		}
+		if _, refused := errors.AsType[refusal](err); refused { // another attempt would end in the same way
 			return sent, err
 		}
 		if ctx.Err() != nil || s.lease.Err() != nil {

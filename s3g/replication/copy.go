@@ -107,23 +107,29 @@ func (v *version) copyInAcceptedParts(ctx context.Context, parts []client.Part) 
 	return v.copyParts(ctx, equal)
 }
 
-// checksumFor returns the checksum to send with a copy that consists of these parts. Only targets that
-// receive versions are known to accept checksums. A multipart upload also needs a checksum for each
-// part, and an algorithm that MinIO knows.
+// checksumFor picks a stored checksum to send with the copy, or returns none. parts is empty for a single PUT.
 func (v *version) checksumFor(parts []client.Part) s3client.Checksum {
+	// Only targets that receive version ids are known to accept checksums.
+	if v.ID == "" {
+		return s3client.Checksum{}
+	}
 	for _, c := range v.stored.Checksums {
 		sum := s3client.Checksum{Algorithm: c.Algorithm, Value: c.Value, Composite: c.Type != request.FullObject}
-		usable := !sum.Composite // a single PUT can only have a checksum of the whole content
-		if len(parts) > 0 {
-			minioKnowsIt := slices.Contains([]string{"CRC32", "CRC32C", "SHA1", "SHA256"}, c.Algorithm)
-			lacksIt := func(p client.Part) bool { return checksumOf(p, c.Algorithm).Value == "" }
-			usable = minioKnowsIt && !slices.ContainsFunc(parts, lacksIt)
-		}
-		if usable && v.ID != "" { // only a target that receives versions gets ids
+		if canCarryChecksum(parts, sum) {
 			return sum
 		}
 	}
 	return s3client.Checksum{}
+}
+
+// canCarryChecksum reports whether an upload in these parts can have the checksum sum.
+func canCarryChecksum(parts []client.Part, sum s3client.Checksum) bool {
+	if len(parts) == 0 { // a single PUT can only have a checksum of the whole content
+		return !sum.Composite
+	}
+	minioKnowsIt := slices.Contains([]string{"CRC32", "CRC32C", "SHA1", "SHA256"}, sum.Algorithm)
+	lacksIt := func(p client.Part) bool { return checksumOf(p, sum.Algorithm).Value == "" }
+	return minioKnowsIt && !slices.ContainsFunc(parts, lacksIt)
 }
 
 func checksumOf(p client.Part, algorithm string) s3client.Checksum {

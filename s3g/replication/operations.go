@@ -1,7 +1,6 @@
 package replication
 
 import (
-	"cmp"
 	"encoding/xml"
 	"net/http"
 	"strings"
@@ -28,21 +27,30 @@ type Operations struct {
 // clients except mc, which recognises a rule's target only by an ARN in MinIO's format.
 func (s Operations) GetBucketReplication(asStored request.Handler) request.Handler {
 	return func(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
-		if agent := r.UserAgent(); !strings.Contains(agent, "minio-go/") || !strings.Contains(agent, " mc") {
+		agent := r.UserAgent()
+		isMC := strings.Contains(agent, "minio-go/") && strings.Contains(agent, " mc")
+		if !isMC {
 			return asStored(w, r, on)
 		}
-		return s.Access.OfBucket(func(w http.ResponseWriter, r *request.Request, _ client.Bucket) error {
-			c, err := readRules(r.Context(), s.Store, r.BucketRef())
-			if err != nil || c.Rules == nil {
-				return cmp.Or[error](err, s3err.ReplicationConfigurationNotFound)
-			}
-			doc, err := xml.Marshal(c)
-			if err != nil {
-				return err
-			}
-			return request.WriteDocument(w, http.StatusOK, request.XMLType, doc)
-		})(w, r, on)
+		forMC := s.Access.OfBucket(s.getRulesForMC)
+		return forMC(w, r, on)
 	}
+}
+
+// getRulesForMC responds with the replication rules of a bucket, with ARNs in MinIO's format.
+func (s Operations) getRulesForMC(w http.ResponseWriter, r *request.Request, _ client.Bucket) error {
+	c, err := readRules(r.Context(), s.Store, r.BucketRef())
+	if err != nil {
+		return err
+	}
+	if c.Rules == nil {
+		return s3err.ReplicationConfigurationNotFound
+	}
+	doc, err := xml.Marshal(c)
+	if err != nil {
+		return err
+	}
+	return request.WriteDocument(w, http.StatusOK, request.XMLType, doc)
 }
 
 // PutBucketReplication handles PUT ?replication.
@@ -105,6 +113,22 @@ func failures(n uint64) minio.TimedErrStats {
 	return minio.TimedErrStats{LastMinute: all, LastHour: all, Totals: all}
 }
 
+// resyncState returns MinIO's word for the state of the last resync of a target. It returns "" if there was no resync,
+// or if its result no longer holds. A resync scans all objects, and queues a change for each.
+func resyncState(t client.Target) string {
+	// t.Oldest is the time of the oldest unsent change.
+	unsentFromScan := !t.Oldest.IsZero() && !t.Oldest.After(t.ScanEnded)
+	switch {
+	case t.Scanning, unsentFromScan && t.Waiting > 0:
+		return "Ongoing"
+	case t.ScanEnded.IsZero() || t.WhyUnverified != "":
+		return ""
+	case unsentFromScan: // no change waits, so the unsent ones have failed
+		return "Failed"
+	}
+	return "Completed"
+}
+
 // Resync handles MinIO's PUT ?replication-reset, which begins a resync, and GET ?replication-reset-status.
 func (s Operations) Resync(w http.ResponseWriter, r *request.Request, _ client.Bucket) error {
 	targets, err := s.Store.ListTargets(r.Context(), r.BucketRef())
@@ -128,16 +152,9 @@ func (s Operations) Resync(w http.ResponseWriter, r *request.Request, _ client.B
 	}
 	var out minio.ResyncTargetsInfo
 	for _, t := range targets {
-		state := "Completed"
-		// t.Oldest is the time of the oldest unsent change. If that is not after the scan, the resync is incomplete.
-		behind := !t.Oldest.IsZero() && !t.Oldest.After(t.ScanEnded)
-		switch {
-		case t.Scanning, behind && t.Waiting > 0:
-			state = "Ongoing"
-		case t.ScanEnded.IsZero() || t.WhyUnverified != "":
-			continue // there was no resync, or its result no longer holds
-		case behind: // no change waits, so the unsent ones have failed
-			state = "Failed"
+		state := resyncState(t)
+		if state == "" {
+			continue
 		}
 		out.Targets = append(out.Targets, minio.ResyncTarget{Arn: ARN(t), ResetID: r.Query.Get("reset-id"),
 			StartTime: t.ScanBegan, EndTime: t.ScanEnded, ResyncStatus: state, Bucket: r.Bucket,

@@ -103,13 +103,26 @@ func (q *queue) step(ctx context.Context) (more bool, err error) {
 	if more, err = q.finish(ctx, scan); err != nil {
 		return false, err
 	}
+	fetched, err := q.fetchWaiting(ctx, hasCapacity)
+	if err != nil {
+		return false, err
+	}
+	retried, err := q.retry(ctx)
+	moreToFinish := more || scan
+	moreToFetch := fetched == page || retried == page // a full page may not be the last
+	return moreToFinish || moreToFetch, err
+}
+
+// fetchWaiting fetches the next page of waiting changes, starts to send them, and returns their number.
+func (q *queue) fetchWaiting(ctx context.Context, hasCapacity bool) (int, error) {
 	after := q.waiting.after
-	if !hasCapacity { // a position after all changes fetches none, but still shows whether the target has changed
-		after = bytes.Repeat([]byte{0xff}, len(after))
+	// Without capacity for more changes, om is still asked, because its reply shows whether the target has changed.
+	if !hasCapacity {
+		after = bytes.Repeat([]byte{0xff}, len(after)) // the highest position, so that no change follows
 	}
 	n, err := q.fetch(ctx, &q.waiting, after)
 	if err != nil {
-		return false, err
+		return 0, err
 	}
 	caughtUp := n == 0 && q.waiting.held == 0
 	if caughtUp && q.target.Load().Waiting > 0 {
@@ -117,10 +130,7 @@ func (q *queue) step(ctx context.Context) (more bool, err error) {
 		// starts from the beginning.
 		q.waiting.after = nil
 	}
-	retried, err := q.retry(ctx)
-	moreToFinish := more || scan
-	moreToFetch := n == page || retried == page // a full page may not be the last
-	return moreToFinish || moreToFetch, err
+	return n, nil
 }
 
 // retry fetches the failed changes again, a page at a time, so that they do not hold up the others. It returns their
@@ -137,7 +147,9 @@ func (q *queue) retry(ctx context.Context) (n int, err error) {
 	if q.failed.held > 0 || tooEarly { // held: the previous page is still being sent
 		return 0, nil
 	}
-	if n, err = q.fetch(ctx, &q.failed, q.failed.after); err == nil && n < page { // that was the last page
+	n, err = q.fetch(ctx, &q.failed, q.failed.after)
+	wasLastPage := err == nil && n < page
+	if wasLastPage {
 		q.failed.after = nil
 		q.nextRetry = time.Now().Add(retryEvery)
 	}

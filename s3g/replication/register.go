@@ -123,6 +123,25 @@ func (s *Service) test(ctx context.Context, source client.Bucket, a *client.Targ
 	return checkProtections(ctx, c, source, a.Bucket)
 }
 
+// tryUpload begins and aborts an upload in the target's bucket, to verify that c may write there. It also fails if
+// that bucket is the source itself.
+func tryUpload(ctx context.Context, store Store, c *s3client.Client, source client.Bucket, bucket, key string) error {
+	upload, err := c.Core.NewMultipartUpload(ctx, bucket, key, minio.PutObjectOptions{})
+	if err != nil {
+		return err
+	}
+	inSource := client.KeyRef{BucketRef: source.Ref(), Key: key}
+	_, err = store.GetUpload(ctx, client.UploadRef{KeyRef: inSource, ID: upload})
+	showsUpInSource := err == nil
+	if err := c.Core.AbortMultipartUpload(ctx, bucket, key, upload); err != nil {
+		return err
+	}
+	if showsUpInSource {
+		return errors.New("it is the bucket itself")
+	}
+	return nil
+}
+
 // checkProtections verifies that a bucket accepts objects that are locked and encrypted like those of the source.
 func checkProtections(ctx context.Context, c *s3client.Client, source client.Bucket, bucket string) error {
 	// Beginning and aborting an upload tests the options, and leaves no object behind.
@@ -160,17 +179,8 @@ func examine(ctx context.Context, store Store, c *s3client.Client, source client
 		}
 	}
 	key := testKeyPrefix + rand.Text()
-	upload, err := c.Core.NewMultipartUpload(ctx, a.Bucket, key, minio.PutObjectOptions{})
-	if err != nil {
+	if err := tryUpload(ctx, store, c, source, a.Bucket, key); err != nil {
 		return err
-	}
-	// If the upload shows up in the source, the address leads back to that very bucket.
-	here := client.KeyRef{BucketRef: source.Ref(), Key: key}
-	_, lookupErr := store.GetUpload(ctx, client.UploadRef{KeyRef: here, ID: upload})
-	if err := c.Core.AbortMultipartUpload(ctx, a.Bucket, key, upload); err != nil {
-		return err
-	} else if lookupErr == nil {
-		return errors.New("it is the bucket itself")
 	}
 	// For a missing object, S3 answers 404 only to those who may list the bucket, and 403 to others.
 	// No object has the test key, so a HEAD of it tests the permissions.

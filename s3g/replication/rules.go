@@ -120,9 +120,11 @@ func parseRules(doc []byte, targets []client.Target) (rules []client.Replication
 		if r.ID != "" && slices.ContainsFunc(c.Rules[:i], func(other rule) bool { return other.ID == r.ID }) {
 			return nil, s3err.InvalidRequest.With("Rule Id must be unique.")
 		}
+		if err := r.check(); err != nil {
+			return nil, err
+		}
 		t, err := Find(targets, r.Destination.Bucket)
-		// A malformed rule is reported before an unknown target.
-		if err = cmp.Or(r.check(), err); err != nil {
+		if err != nil {
 			return nil, err
 		}
 		rules = append(rules, r.forTarget(t.ID))
@@ -147,11 +149,16 @@ func (r *rule) check() error {
 		return s3err.NotImplemented.With("A Destination can only have a Bucket and a StorageClass.")
 	case s.Encrypted != nil && !s.Encrypted.on():
 		return s3err.NotImplemented.With("Objects with SSE-KMS are always replicated: leave the element out.")
-	// Trim leaves something only if the class has another character than these.
-	case strings.Trim(d.StorageClass, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") != "" || len(d.StorageClass) > 64:
+	case !isClassName(d.StorageClass):
 		return s3err.MalformedXML.With("The StorageClass is not valid.")
 	}
 	return nil
+}
+
+// isClassName reports whether s has the form of a storage class, such as STANDARD_IA, or is empty.
+func isClassName(s string) bool {
+	const allowed = "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
+	return strings.Trim(s, allowed) == "" && len(s) <= 64
 }
 
 // hasValidFilter reports whether the rule has at most one prefix, and its tags have different keys that are not empty.
@@ -194,25 +201,29 @@ func (f *filter) tags() []tag {
 	return all
 }
 
+// keyPrefix returns the prefix of the keys that the rule selects. The XML can have it in the rule itself, in Filter,
+// or in Filter's And.
+func (r *rule) keyPrefix() string {
+	switch {
+	case r.Filter != nil && r.Filter.And != nil:
+		return cmp.Or(r.Filter.Prefix, r.Filter.And.Prefix)
+	case r.Filter != nil:
+		return r.Filter.Prefix
+	case r.Prefix != nil:
+		return *r.Prefix
+	}
+	return ""
+}
+
 // forTarget converts the rule to the form that om stores. id is that of the target to which the rule sends.
 func (r *rule) forTarget(id uint64) client.ReplicationRule {
-	f := r.Filter
-	if f == nil {
-		f = &filter{}
-		if r.Prefix != nil {
-			f.Prefix = *r.Prefix
-		}
-	}
-	prefix := f.Prefix
-	if prefix == "" && f.And != nil {
-		prefix = f.And.Prefix
-	}
+	f := cmp.Or(r.Filter, &filter{})
 	// AWS's first form of rules has neither Filter nor DeleteMarkerReplication, and replicates delete markers.
 	isFirstForm := r.Filter == nil && r.Markers == nil
 	out := client.ReplicationRule{
 		Target:         id,
 		Disabled:       r.Status != enabled,
-		Prefix:         prefix,
+		Prefix:         r.keyPrefix(),
 		StorageClass:   r.Destination.StorageClass,
 		Deletes:        r.Deletes.on(),
 		Existing:       r.Existing.on(),

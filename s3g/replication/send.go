@@ -30,8 +30,9 @@ type version struct {
 // Every request that it sends is safe to repeat, even if the response was lost.
 func (s *sender) send(ctx context.Context, change client.Unsent) (sent int64, err error) {
 	t := s.target.Load()
-	const anyTags = true                                               // the tags have not been read yet
-	if _, selected := t.Selects(change.Key, nil, anyTags); !selected { // the rules have changed
+	// The rules may have changed since the change was queued. The tags are not known yet, so only the key is tested.
+	const anyTags = true
+	if _, selected := t.Selects(change.Key, nil, anyTags); !selected {
 		return 0, nil
 	}
 	ref := client.KeyRef{BucketRef: t.Source, Key: change.Key, VersionID: change.VersionID}
@@ -57,30 +58,48 @@ func (s *sender) send(ctx context.Context, change client.Unsent) (sent int64, er
 	}
 	var selected bool
 	v.StorageClass, selected = t.Selects(v.Key, o.Meta.Tags, o.DeleteMarker)
-	// Check the current rule, which may have been changed after the deletion in order to keep the target's copy.
-	ofKeys, ofVersions := t.SendsDeletions(v.Key)
 	switch {
 	case absent:
-		removesKey := ofKeys && !t.Versions
-		mayRemove := ofVersions || removesKey
-		selected = change.Removed && mayRemove
+		return 0, v.sendRemoval(ctx, t, change)
+	case !selected:
+		return 0, nil
 	case o.DeleteMarker:
-		selected = selected && ofKeys
+		return 0, v.sendMarker(ctx, t)
 	}
-	if !selected {
-		return 0, nil
-	}
-	switch err := v.checkKey(ctx); {
-	case absent && errors.Is(err, errOtherKey): // the target cannot have this key, so there is nothing to delete
-		return 0, nil
-	case err != nil:
+	if err := v.checkKey(ctx); err != nil {
 		return 0, err
-	case absent:
-		return 0, v.remote.Remove(ctx, v.Version, nil)
-	case o.DeleteMarker:
-		return 0, v.addMarker(ctx)
 	}
 	return v.sendObject(ctx, change)
+}
+
+// sendRemoval deletes the target's copy of a version that is gone here. Both the change and the present rule must ask
+// for that, because an operator may have changed the rule after the deletion in order to keep the copy.
+func (v *version) sendRemoval(ctx context.Context, t *client.Target, change client.Unsent) error {
+	ofKeys, ofVersions := t.SendsDeletions(v.Key)
+	removesKey := ofKeys && !t.Versions // a target with versions gets a delete marker instead
+	ruleRemoves := ofVersions || removesKey
+	if !change.Removed || !ruleRemoves {
+		return nil
+	}
+	err := v.checkKey(ctx)
+	if errors.Is(err, errOtherKey) { // the target cannot have this key, so there is nothing to delete
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return v.remote.Remove(ctx, v.Version, nil)
+}
+
+// sendMarker copies a delete marker to the target, if the present rule replicates the deletion of keys.
+func (v *version) sendMarker(ctx context.Context, t *client.Target) error {
+	if ofKeys, _ := t.SendsDeletions(v.Key); !ofKeys {
+		return nil
+	}
+	if err := v.checkKey(ctx); err != nil {
+		return err
+	}
+	return v.addMarker(ctx)
 }
 
 const errOtherKey = refusal("the target takes this key for another one")
@@ -113,30 +132,41 @@ func (v *version) checkKey(ctx context.Context) error {
 // sendObject copies a newly written version. After any other change, it first looks at the target's object, and copies
 // the content only if that object is missing or older.
 func (v *version) sendObject(ctx context.Context, change client.Unsent) (sent int64, err error) {
-	if !change.Written {
-		switch remote, err := v.remote.Head(ctx, v.Version); {
-		case s3client.Status(err) == http.StatusNotFound: // the version is copied below
-		case err != nil:
-			return 0, fmt.Errorf("the target does not say what it has with this key: %w", err)
-		case v.isCopy(remote):
-			// The target has the content, so only tags and locks are sent. A resync also reads the copy, to find
-			// damage.
-			if err := v.sendAttributes(ctx, remote); err != nil || !change.Resync {
-				return 0, err
-			}
-			return v.repairCopy(ctx, remote)
-		case v.HasID():
-			// The target has other content under the same version id, so one of the two sites has replaced the version.
-			// Nothing is overwritten, because the target may have the only genuine copy.
-			return 0, errSameID
-		case v.mayBeNewer(remote):
-			// A newer object is never overwritten. If it has the same content, it counts as the copy.
-			if err := v.compareContent(ctx, remote); err != nil {
-				return 0, err
-			}
-			return 0, v.sendAttributes(ctx, remote)
-		}
+	if change.Written {
+		return v.sendContent(ctx)
 	}
+	remote, err := v.remote.Head(ctx, v.Version)
+	switch {
+	case s3client.Status(err) == http.StatusNotFound:
+		return v.sendContent(ctx)
+	case err != nil:
+		return 0, fmt.Errorf("the target does not say what it has with this key: %w", err)
+	case v.isCopy(remote):
+		// The target has the content, so only tags and locks are sent.
+		if err := v.sendAttributes(ctx, remote); err != nil {
+			return 0, err
+		}
+		if change.Resync { // a resync also reads the copy, to find damage
+			return v.repairCopy(ctx, remote)
+		}
+		return 0, nil
+	case v.HasID():
+		// The target has other content under the same version id, so one of the two sites has replaced the version.
+		// Nothing is overwritten, because the target may have the only genuine copy.
+		return 0, errSameID
+	case v.mayBeNewer(remote):
+		// A newer object is never overwritten. If it has the same content, it counts as the copy.
+		if err := v.compareContent(ctx, remote); err != nil {
+			return 0, err
+		}
+		return 0, v.sendAttributes(ctx, remote)
+	}
+	return v.sendContent(ctx) // the target's object is older
+}
+
+// sendContent copies the version to the target, and returns the number of bytes sent. A refusal is no error if the
+// target already has the copy.
+func (v *version) sendContent(ctx context.Context) (sent int64, err error) {
 	if err = v.copy(ctx); err == nil {
 		return v.Size, nil
 	}
@@ -159,7 +189,10 @@ func (v *version) repairCopy(ctx context.Context, remote s3client.Version) (sent
 		return 0, err
 	}
 	damage := v.readCopy(ctx, v.remote, remote, parts)
-	if !errors.Is(damage, errDamaged) || remote.ETag != v.ETag {
+	if !errors.Is(damage, errDamaged) {
+		return 0, damage // nil for an intact copy
+	}
+	if remote.ETag != v.ETag {
 		return 0, damage
 	}
 	if err := v.copy(ctx); err != nil {

@@ -91,11 +91,10 @@ func Remove(ctx context.Context, store Store, t client.Target) error {
 func readRules(ctx context.Context, store Store, ref client.BucketRef) (c Configuration, _ error) {
 	doc, err := store.GetBucketDocument(ctx, ref, client.DocumentReplication, anyOwner)
 	if err == nil {
-		err = s3xml.Unmarshal(doc.Content, &c)
-	} else if errors.Is(err, ozerr.DocumentNotFound) {
-		err = nil
-	}
-	if err != nil {
+		if err := s3xml.Unmarshal(doc.Content, &c); err != nil {
+			return c, err
+		}
+	} else if !errors.Is(err, ozerr.DocumentNotFound) {
 		return c, err
 	}
 	targets, err := store.ListTargets(ctx, ref)
@@ -181,29 +180,29 @@ func Gets(t client.Target) string {
 // The sequence stops after an error.
 func Backlog(ctx context.Context, store Store, t client.Target, waiting bool) iter.Seq2[client.Unsent, error] {
 	return func(yield func(client.Unsent, error) bool) {
-		readingFailed := true // which of om's two lists is being read
-		var after []byte
-		for {
-			_, rows, err := store.ListUnsent(ctx, &t, readingFailed, after)
-			if err != nil {
-				yield(client.Unsent{}, err)
-				return
-			}
-			for _, row := range rows {
-				after = row.Position
-				if !yield(row, nil) {
-					return
+		// yieldList yields one of om's two lists, page by page, and reports whether it has reached the end.
+		yieldList := func(failed bool) bool {
+			var after []byte
+			for {
+				_, rows, err := store.ListUnsent(ctx, &t, failed, after)
+				if err != nil {
+					yield(client.Unsent{}, err)
+					return false
+				}
+				for _, row := range rows {
+					after = row.Position
+					if !yield(row, nil) {
+						return false
+					}
+				}
+				if len(rows) < page {
+					return true
 				}
 			}
-			if len(rows) >= page {
-				continue
-			}
-			// This list has ended. After the failed changes come the waiting ones, if the caller wants them.
-			if !readingFailed || !waiting {
-				return
-			}
-			readingFailed = false
-			after = nil
+		}
+		const failedChanges, waitingChanges = true, false
+		if yieldList(failedChanges) && waiting {
+			yieldList(waitingChanges)
 		}
 	}
 }
@@ -213,12 +212,15 @@ func Backlog(ctx context.Context, store Store, t client.Target, waiting bool) it
 func CheckSender(ctx context.Context, store Store, t client.Target) error {
 	for began := time.Now(); ; {
 		all, err := store.ListTargets(ctx, t.Source)
-		if err == nil {
-			t, err = Find(all, ARN(t))
-		}
-		switch {
-		case err != nil || t.Trouble == "":
+		if err != nil {
 			return err
+		}
+		t, err = Find(all, ARN(t))
+		switch {
+		case err != nil:
+			return err
+		case t.Trouble == "":
+			return nil
 		// longestPause is the longest time between two of the gateway's probes of the target.
 		case time.Since(began) > 2*longestPause:
 			return ozerr.New(ozerr.Unavailable, "the server can send nothing to %s/%s: %s", t.URL, t.Bucket, t.Trouble)

@@ -29,14 +29,17 @@ const (
 // checkCopy returns an error unless the target has a version of the source, or is not meant to have it.
 func (v *verifier) checkCopy(ctx context.Context, ref client.KeyRef) error {
 	o, found, err := v.atSource(ctx, ref)
-	if !found || !v.target.Covers(ref.Key, &o) {
+	if err != nil {
 		return err
+	}
+	if !found || !v.target.Covers(ref.Key, &o) { // deleted meanwhile, or no rule selects it
+		return nil
 	}
 	remote, found, err := v.atTarget(ctx, ref)
 	if err != nil {
 		return err
 	}
-	// The markers of lifecycle rules are not replicated. checkCurrent looks at the object that such a marker hides.
+	// The target may lack a delete marker that a lifecycle rule has added, because those are not replicated.
 	excused := !found && v.mayBeLifecycleMarker(ref.Key, &o)
 	hasSameKind := found && remote.Marker == o.DeleteMarker
 	if !hasSameKind && !excused {
@@ -51,9 +54,12 @@ func (v *verifier) checkCopy(ctx context.Context, ref client.KeyRef) error {
 			return err
 		}
 	}
-	mayBeCurrent := o.Latest || o.DeleteMarker // om does not say whether a marker is the newest version
-	if v.target.Versions && mayBeCurrent {
-		return v.checkCurrent(ctx, ref, o.DeleteMarker)
+	// A target with versions must also agree on which version is the current one.
+	switch {
+	case v.target.Versions && o.DeleteMarker:
+		return v.checkKeyIsDeleted(ctx, ref)
+	case v.target.Versions && o.Latest:
+		return v.checkIsCurrent(ctx, ref)
 	}
 	return nil
 }
@@ -88,32 +94,42 @@ func (v *verifier) checkAttributes(ctx context.Context, ours, remote s3client.Ve
 	return nil
 }
 
-// checkCurrent checks what a request without a version id gets at the target. That must be the version ref or, if ref
-// is a delete marker, no object.
-func (v *verifier) checkCurrent(ctx context.Context, ref client.KeyRef, marker bool) error {
-	// om does not say whether a marker is the newest version. If the key still has a current object at the source, the
-	// marker is an older one, and there is nothing to check.
-	if marker {
-		current := client.KeyRef{BucketRef: ref.BucketRef, Key: ref.Key}
-		if _, err := v.source.GetObject(ctx, current, anyOwner); !storage.Absent(err) {
-			return err
-		}
-	}
+// checkIsCurrent verifies that a request without a version id gets the version ref at the target.
+func (v *verifier) checkIsCurrent(ctx context.Context, ref client.KeyRef) error {
 	key := s3client.Version{Bucket: v.target.Bucket, Key: ref.Key}
 	h, err := v.remote.Send(ctx, key.Request(http.MethodHead, ""))
-	absent := s3client.Status(err) == http.StatusNotFound
-	switch id := cmp.Or(h.Get("X-Amz-Version-Id"), "null"); {
-	case err != nil && !absent:
+	if s3client.Status(err) == http.StatusNotFound {
+		return errOtherCurrent
+	}
+	if err != nil {
 		return unanswered(err)
-	case marker && absent:
-		return nil
-	case marker: // the target still shows an object
-		const asCurrent = true
-		return v.unlessExpired(ctx, key.DescribedBy(h), asCurrent, errOtherCurrent)
-	case absent || versionid.Dashed(id) != versionid.Dashed(ref.VersionID):
+	}
+	currentID := cmp.Or(h.Get("X-Amz-Version-Id"), "null")
+	if versionid.Dashed(currentID) != versionid.Dashed(ref.VersionID) {
 		return errOtherCurrent
 	}
 	return nil
+}
+
+// checkKeyIsDeleted verifies that a deleted key shows no object at the target either. marker is a delete marker of
+// that key.
+func (v *verifier) checkKeyIsDeleted(ctx context.Context, marker client.KeyRef) error {
+	// om does not say whether a marker is the newest version, so the key is looked up.
+	current := client.KeyRef{BucketRef: marker.BucketRef, Key: marker.Key}
+	if _, err := v.source.GetObject(ctx, current, anyOwner); !storage.Absent(err) {
+		return err // nil: the key was written again after the marker, so there is nothing to check
+	}
+	key := s3client.Version{Bucket: v.target.Bucket, Key: marker.Key}
+	h, err := v.remote.Send(ctx, key.Request(http.MethodHead, ""))
+	if s3client.Status(err) == http.StatusNotFound {
+		return nil
+	}
+	if err != nil {
+		return unanswered(err)
+	}
+	// The target still shows an object. That is right only if a lifecycle rule has deleted it here.
+	const asCurrent = true
+	return v.unlessExpired(ctx, key.DescribedBy(h), asCurrent, errOtherCurrent)
 }
 
 // checkSurplus returns errSurplus if the target still has a version that the source no longer has, although the rules
@@ -127,13 +143,19 @@ func (v *verifier) checkSurplus(ctx context.Context, ref client.KeyRef) error {
 	if !getsDeletions {
 		return nil
 	}
-	if _, found, err := v.atSource(ctx, ref); found || err != nil {
+	_, sourceHasIt, err := v.atSource(ctx, ref)
+	if err != nil {
 		return err
 	}
-	remote, found, err := v.atTarget(ctx, ref)
+	if sourceHasIt {
+		return nil
+	}
+	remote, targetHasIt, err := v.atTarget(ctx, ref)
 	switch {
-	case !found:
+	case err != nil:
 		return err
+	case !targetHasIt: // deleted since the target was listed
+		return nil
 	case remote.Marker: // walkTarget has left out the markers that may have expired
 		return errSurplus
 	}

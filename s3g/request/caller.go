@@ -17,21 +17,19 @@ const maxUserAgent = 256
 // WithCaller puts the caller and the client into the context of r. In open mode the caller is the access
 // key, in secure mode the user who will own what the caller creates.
 func (r *Request) WithCaller() {
-	name := Text(r.Auth.AccessKey)
-	if r.Caller != nil {
-		name = r.Caller.Owner
-	}
 	agent := r.UserAgent()
 	origin := client.Origin{UserAgent: Text(agent[:min(len(agent), maxUserAgent)])}
 	if r.Client.Addr.IsValid() {
 		origin.Address = r.Client.Addr.String()
 	}
-	if r.Caller != nil {
+	name := Text(r.Auth.AccessKey)
+	if r.Caller != nil { // secure mode
+		name = r.Caller.Owner
 		origin.AccessKey = r.Caller.PermanentKey(Text(r.Auth.AccessKey))
-	}
-	// All users of IAM write for the account, so the owner does not say who has acted.
-	if name == identity.Account && r.Caller != nil {
-		origin.Actor = r.Caller.Actor()
+		// All users of IAM write for the account, so the owner does not say who has acted.
+		if name == identity.Account {
+			origin.Actor = r.Caller.Actor()
+		}
 	}
 	r.Request = r.WithContext(client.WithOrigin(client.WithCaller(r.Context(), name), origin))
 }

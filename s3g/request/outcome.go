@@ -68,15 +68,16 @@ func (o *Outcome) Decided(v Verdict) {
 		o.Verdict = new(v)
 		return
 	}
-	isFirstDenial := o.Verdict.Allowed && !v.Allowed
-	if v.Resource != o.Verdict.Resource && len(o.names) < maxNames {
-		if v.Allowed {
+	listsOneMore := v.Resource != o.Verdict.Resource && len(o.names) < maxNames
+	switch {
+	case v.Allowed:
+		if listsOneMore {
 			o.names = append(o.names, v.Resource)
-		} else if isFirstDenial { // it displaces an allowed resource from the verdict
+		}
+	case o.Verdict.Allowed: // v is the first denial, and displaces an allowed resource from the verdict
+		if listsOneMore {
 			o.names = append(o.names, o.Verdict.Resource)
 		}
-	}
-	if isFirstDenial {
 		o.Verdict = new(v)
 	}
 }

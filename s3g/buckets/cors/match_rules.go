@@ -30,22 +30,24 @@ func (rs Rules) Answer(q Request, h http.Header) bool {
 
 // allows reports whether r allows q. It also returns the allowed origin: that of q, or "*".
 func allows(r *s3xml.CORSRule, q Request) (origin string, ok bool) {
-	for _, o := range r.AllowedOrigins {
-		if o == "*" {
-			origin = "*"
-			ok = true
-			break
-		}
-		if match(o, q.Origin) {
-			origin = q.Origin
-			ok = true
-			break
-		}
-	}
+	origin, ok = allowedOrigin(r.AllowedOrigins, q.Origin)
 	if !ok {
 		return "", false
 	}
 	return origin, slices.Contains(r.AllowedMethods, q.Method) && allowHeaders(r.AllowedHeaders, q.Headers)
+}
+
+// allowedOrigin returns the value of Access-Control-Allow-Origin, and whether one of the patterns matches origin.
+func allowedOrigin(patterns []string, origin string) (string, bool) {
+	for _, pattern := range patterns {
+		if pattern == "*" {
+			return "*", true
+		}
+		if match(pattern, origin) {
+			return origin, true
+		}
+	}
+	return "", false
 }
 
 // allowHeaders reports whether every header name matches one of the patterns, ignoring case.

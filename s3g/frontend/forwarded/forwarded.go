@@ -34,12 +34,7 @@ func Parse(list []string, family string) (Proxies, error) {
 		return p, fmt.Errorf("%q is neither %s nor %s", family, XForwarded, Forwarded)
 	}
 	for _, s := range list {
-		prefix, err := netip.ParsePrefix(s)
-		if address, addrErr := netip.ParseAddr(s); addrErr == nil { // a single address is a range of one
-			address = address.Unmap()
-			prefix = netip.PrefixFrom(address, address.BitLen())
-			err = nil
-		}
+		prefix, err := parseRange(s)
 		if err != nil {
 			return p, fmt.Errorf("%q is neither an IP address nor a CIDR range such as 10.0.0.0/8", s)
 		}
@@ -70,7 +65,7 @@ type Client struct {
 func (p Proxies) Client(r *http.Request) Client {
 	c := Client{Addr: address(r.RemoteAddr), Host: r.Host, TLS: r.TLS != nil}
 	if !p.trust(c.Addr) {
-		c.UntrustedProxy = len(r.Header["X-Forwarded-For"])+len(r.Header["X-Real-Ip"])+len(r.Header["Forwarded"]) > 0
+		c.UntrustedProxy = hasProxyHeader(r.Header)
 		return c
 	}
 	c.Proxied = true
@@ -118,6 +113,21 @@ func (p Proxies) read(h http.Header) (hops []hop, proto, host string) {
 		hops = append(hops, parseHop(e))
 	}
 	return hops, "", ""
+}
+
+// parseRange parses a CIDR range, or a single IP address as a range of one.
+func parseRange(s string) (netip.Prefix, error) {
+	address, err := netip.ParseAddr(s)
+	if err != nil {
+		return netip.ParsePrefix(s)
+	}
+	address = address.Unmap()
+	return netip.PrefixFrom(address, address.BitLen()), nil
+}
+
+// hasProxyHeader reports whether h has a header with which proxies name their client.
+func hasProxyHeader(h http.Header) bool {
+	return len(h["X-Forwarded-For"])+len(h["X-Real-Ip"])+len(h["Forwarded"]) > 0
 }
 
 // parseHop reads an element of Forwarded.
