@@ -18,11 +18,13 @@ import (
 // A short document can ask for a response that is many times as long, but not for more than a listing.
 func documentMemory(n int64) int64 { return min(100*n, 16*n+frontend.ListingMemory) }
 
-// admit waits for the memory of a request whose caller is known. A request with a body gives that memory back while the
-// client sends the first bytes, and then waits for the memory of the whole body.
-func (g *gateway) admit(r *request.Request) error {
-	// MinIO's admin API makes S3 requests of its own. The admin request is charged for both and waits for the inner
-	// one, which therefore must not wait for that memory.
+// reserveMemory reserves the memory that an authenticated request needs for its response.
+//
+// The memory for a request body is reserved later, so that a silent client holds none. The first read of the body
+// releases the reservation. Once the first bytes have arrived, admitWithBody reserves for both body and response.
+func (g *gateway) reserveMemory(r *request.Request) error {
+	// MinIO's admin API makes S3 requests of its own, and has reserved their memory already. If they waited for memory
+	// too, they could wait for the admin request that waits for them.
 	if g.minIO.HasSent(r) {
 		return nil
 	}
@@ -62,28 +64,28 @@ func bodyMemory(r *request.Request) int64 {
 	return documentMemory(min(r.ContentLength, 1<<30))
 }
 
-// isShortQuery reports whether r is a request to IAM or STS whose body can be read without a charge.
-func isShortQuery(r *request.Request) bool {
+// isShortIAMRequest reports whether r is a request to IAM or STS whose body can be read without a charge.
+func isShortIAMRequest(r *request.Request) bool {
 	short := r.ContentLength >= 0 && r.ContentLength <= frontend.FreeBytes
 	return short && r.Op == "IAM"
 }
 
-// enter counts a request towards its user's share of the connections until leave is called. In open mode, a caller
-// could choose any user, so nothing is counted.
-func (g *gateway) enter(r *request.Request) (leave func(), err error) {
+// takeConnectionShare counts a request towards its user's share of the connections until leave is called. In open mode,
+// a caller could choose any user, so nothing is counted.
+func (g *gateway) takeConnectionShare(r *request.Request) (leave func(), err error) {
 	if !g.cfg.Secure {
 		return func() {}, nil
 	}
 	return g.admission.Enter(client.QueueUser(r.Context()))
 }
 
-// readQuery returns the body of a request to IAM or STS. The signature covers the body, so the caller is still
+// readIAMBody returns the body of a request to IAM or STS. The signature covers the body, so the caller is still
 // anonymous. If anonymous callers have used up their share of the connections, a short body that arrives at once is
 // read nevertheless: the request may be the one that revokes a compromised key.
-func (g *gateway) readQuery(w http.ResponseWriter, r *request.Request) ([]byte, error) {
-	// enter counts the request towards that share. For a long body, perform has done so already.
-	if isShortQuery(r) {
-		if leave, err := g.enter(r); err == nil {
+func (g *gateway) readIAMBody(w http.ResponseWriter, r *request.Request) ([]byte, error) {
+	// For a long body, perform has already counted the request towards that share.
+	if isShortIAMRequest(r) {
+		if leave, err := g.takeConnectionShare(r); err == nil {
 			defer leave()
 		} else {
 			r.Incoming.ExpectAtOnce() // the share is used up, so this client must not keep the gateway waiting

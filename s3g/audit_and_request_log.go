@@ -23,7 +23,7 @@ func (g *gateway) audit(o *request.Outcome) {
 		return
 	}
 	// Operations such as CORS preflights are recorded only if a permission was decided.
-	if o.Verdict == nil && g.unaudited[o.Request.Op] {
+	if o.Verdict == nil && g.auditedOnlyIfDecided[o.Request.Op] {
 		return
 	}
 	r := o.Request
@@ -41,7 +41,8 @@ func (g *gateway) audit(o *request.Outcome) {
 		user = caller.String()
 	}
 	isRefusedStranger := !v.Allowed && user == identity.Anonymous
-	if isRefusedStranger && !g.refused.Allow(time.Now(), g.log) { // anyone can send these, so their rate is limited
+	// Anyone can send these, so their rate is limited.
+	if isRefusedStranger && !g.strangerLogLimit.Allow(time.Now(), g.log) {
 		return
 	}
 	log := g.auditLog
@@ -79,7 +80,7 @@ func (g *gateway) auditsAtAnyLevel(r *request.Request, v *request.Verdict, calle
 		return false
 	}
 	isHiddenDenial := decision == "denied" && g.auditLog.GetLevel() > zerolog.InfoLevel
-	return isHiddenDenial && g.denied.Allow(time.Now(), g.log)
+	return isHiddenDenial && g.denialLogLimit.Allow(time.Now(), g.log)
 }
 
 // completeVerdict returns the verdict on a request, or a substitute if the request failed before the decision. A

@@ -51,24 +51,25 @@ type gateway struct {
 	metrics    *metrics
 	optional
 
-	rows      []row
-	rowOf     map[string]*row // by operation
-	selectors map[string]bool
-	unaudited map[string]bool // operations that the audit log records only if there was a decision
-	router    *router
-	endpoints []request.Endpoint
-	outcomes  []func(*request.Outcome) // called after each response
-	admission *frontend.Admission
-	health    *health
-	console   *console.Console
-	denied    *frontend.FailureLog // requests of users
-	refused   *frontend.FailureLog // unauthenticated requests
+	rows                 []row
+	rowOf                map[string]*row // by operation
+	selectors            map[string]bool
+	auditedOnlyIfDecided map[string]bool // operations that the audit log records only if there was a decision
+	router               *router
+	endpoints            []request.Endpoint
+	afterResponse        []func(*request.Outcome) // called after each response
+	admission            *frontend.Admission
+	health               *health
+	console              *console.Console
+	denialLogLimit       *frontend.FailureLog // requests of users
+	strangerLogLimit     *frontend.FailureLog // unauthenticated requests
 
 	proxyWarning sync.Once
 }
 
+// newGateway creates the services that handle requests, and the routes to them. It does not listen yet.
 func newGateway(cfg Config, store storage.Store, m *metrics, log zerolog.Logger) (*gateway, error) {
-	// Handlers see the store with the folders below .snapshot/ and the optional objects. The past is read from base.
+	// Handlers get a wrapped store, which adds virtual keys: the folders below .snapshot/, and Veeam's documents.
 	base := store
 	store = &history.Store{Store: withOptionalObjects(base), Base: base}
 	cfg.CacheBytes = cfg.Memory.Documents()
@@ -78,12 +79,12 @@ func newGateway(cfg Config, store storage.Store, m *metrics, log zerolog.Logger)
 	}
 	g := &gateway{
 		cfg: cfg, store: store, log: log, auditLog: log, metrics: m, access: control,
-		encryption: encryption.New(cfg.MasterKeys, store, control),
-		admission:  frontend.NewAdmission(cfg.Config),
-		health:     &health{},
-		console:    console.New(cfg.Secure, cfg.Region, cfg.PublicURL),
-		denied:     &frontend.FailureLog{Kind: "denied"},
-		refused:    &frontend.FailureLog{Kind: "unauthenticated"},
+		encryption:       encryption.New(cfg.MasterKeys, store, control),
+		admission:        frontend.NewAdmission(cfg.Config),
+		health:           &health{},
+		console:          console.New(cfg.Secure, cfg.Region, cfg.PublicURL),
+		denialLogLimit:   &frontend.FailureLog{Kind: "denied"},
+		strangerLogLimit: &frontend.FailureLog{Kind: "unauthenticated"},
 	}
 	g.buckets = buckets.New(cfg.Defaults, store, control, g.encryption, log)
 	g.objects = &objects.Service{Store: store, Access: control, Encryption: g.encryption, Buckets: g.buckets,
@@ -95,7 +96,7 @@ func newGateway(cfg Config, store storage.Store, m *metrics, log zerolog.Logger)
 	g.endpoints = []request.Endpoint{
 		g.websites.Endpoint(), g.bucketTagsAPI(), g.minIO.Endpoint(), g.minIO.MetricsEndpoint(), g.iamAPI(),
 	}
-	g.outcomes = []func(*request.Outcome){
+	g.afterResponse = []func(*request.Outcome){
 		g.count, endSpan, g.logRequest, g.accessLogs.AddRequest, g.audit, g.noteUse, g.minIO.AddRequest,
 	}
 	g.selectors = selectors(g.rows)
@@ -107,7 +108,7 @@ func newGateway(cfg Config, store storage.Store, m *metrics, log zerolog.Logger)
 func (g *gateway) buildRouteTable() {
 	g.rows = g.routes()
 	g.rowOf = map[string]*row{}
-	g.unaudited = map[string]bool{}
+	g.auditedOnlyIfDecided = map[string]bool{}
 	for i := range g.rows {
 		row := &g.rows[i]
 		g.metrics.add(row.op)
@@ -118,11 +119,11 @@ func (g *gateway) buildRouteTable() {
 		bySignature := !row.public && row.identify == nil
 		// The audit log records all requests that are identified by their signature. It records the others only if they
 		// get as far as a decision about permissions.
-		g.unaudited[row.op] = !bySignature
+		g.auditedOnlyIfDecided[row.op] = !bySignature
 		if bySignature {
 			row.identify = g.access.Authenticate
 		} else if row.public {
-			row.identify = later // which does nothing
+			row.identify = skipIdentify
 		}
 	}
 }
@@ -191,7 +192,8 @@ func (g *gateway) serve(w *frontend.Writer, r *request.Request, on *request.Reso
 	return g.perform(w, r, row, on)
 }
 
-// perform identifies the caller, waits for memory, decides, and calls the handler of the row.
+// perform runs the operation of a route: it authenticates the caller, waits for memory, authorizes the request, and
+// calls the handler.
 func (g *gateway) perform(w http.ResponseWriter, r *request.Request, row *row, on *request.Resource) error {
 	if err := row.identify(r); err != nil {
 		return err
@@ -205,15 +207,15 @@ func (g *gateway) perform(w http.ResponseWriter, r *request.Request, row *row, o
 	if err := cmp.Or(row.checkParams(r.Query, r.Request), request.CheckHeaders(r)); err != nil {
 		return err
 	}
-	// The request counts towards its user's share of the connections (enter), and waits for memory (admit). For a short
-	// request to IAM or STS, serveIAM does both, because the caller is known only after the body.
-	if !isShortQuery(r) {
-		leave, err := g.enter(r)
+	// For a short request to IAM or STS, serveIAM takes these two steps, because the caller is known only after the
+	// body has been read.
+	if !isShortIAMRequest(r) {
+		leave, err := g.takeConnectionShare(r)
 		if err != nil {
 			return err
 		}
 		defer leave()
-		if err := g.admit(r); err != nil {
+		if err := g.reserveMemory(r); err != nil {
 			return err
 		}
 	}
@@ -262,7 +264,7 @@ func (g *gateway) authorize(r *request.Request, row *row, on *request.Resource) 
 // Otherwise the operation is public, or its handler checks the permission.
 func (row *row) authorizedByGateway() bool { return !row.public && row.decides == "" }
 
-// finish is deferred. It turns a panic into a 500 response, and updates metrics and logs.
+// finish ends a request: it turns a panic into a 500 response, and updates metrics and logs. It must be deferred.
 func (g *gateway) finish(o *request.Outcome) {
 	r := o.Request
 	w := o.Response
@@ -277,7 +279,7 @@ func (g *gateway) finish(o *request.Outcome) {
 		}
 	}
 	o.Took = time.Since(r.Start)
-	for _, note := range g.outcomes {
+	for _, note := range g.afterResponse {
 		note(o)
 	}
 	if broken || w.Abort {

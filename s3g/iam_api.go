@@ -16,17 +16,17 @@ import (
 // maxQuery is the largest request to IAM and STS, in bytes.
 const maxQuery = 256 << 10
 
-// iamAPI is the endpoint of IAM and STS. Requests are recognised by their signature or, if that
-// is not in the headers, by their parameters.
+// iamAPI returns the endpoint of IAM and STS, which share the path "/" with S3. A signed request is recognised by the
+// service in its Authorization header, and any other by its parameters.
 func (g *gateway) iamAPI() request.Endpoint {
-	return request.Endpoint{Level: request.Query, Finds: func(r *request.Request) (bool, error) {
+	return request.Endpoint{Level: request.Query, Recognises: func(r *request.Request) (bool, error) {
 		if r.URL.Path != "/" || r.Method == http.MethodOptions {
 			return false, nil
 		}
 		if request.VirtualBucket(r.Context(), r.Host, g.cfg.Domains) != "" {
 			return false, nil
 		}
-		err := r.ReadQuery()
+		err := r.ReadQuery() // the caller reports this error only if the request is for this endpoint
 		auth := r.Header.Get("Authorization")
 		// Without a signature in the headers, the parameter Action is in the query, or in a form that has not been read
 		// yet.
@@ -60,7 +60,7 @@ func iamParameters(body []byte, query url.Values) (url.Values, error) {
 // serveIAM handles requests to IAM and STS: POST /, or GET / with the parameter Action. It reads the body before it
 // authenticates the caller, because the signature covers the hash of the body, and most clients do not send that hash.
 func (g *gateway) serveIAM(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
-	body, err := g.readQuery(w, r)
+	body, err := g.readIAMBody(w, r)
 	if err != nil {
 		return err
 	}
@@ -70,8 +70,8 @@ func (g *gateway) serveIAM(w http.ResponseWriter, r *request.Request, on *reques
 	refusal := g.access.AuthenticateQuery(r, hex.EncodeToString(sum[:]))
 	// perform has not admitted a short request yet. Now that the caller is known, the request waits for memory in that
 	// caller's queue, and not behind anonymous requests.
-	if isShortQuery(r) {
-		leave, err := g.enter(r)
+	if isShortIAMRequest(r) {
+		leave, err := g.takeConnectionShare(r)
 		if err != nil {
 			return err
 		}

@@ -29,9 +29,9 @@ type saturation struct {
 	waits    client.Waits
 }
 
-// update returns what requests have waited for in the last complete period: memory, datanodes or processors. The
-// arguments are totals since the start, and s holds those from the beginning of the period. runnable is the time that
-// goroutines have waited for a processor.
+// update returns the bottlenecks of the last complete period: memory, datanodes or processors. The arguments are
+// waiting times since the start of the process. Once a period is over, update compares them with their previous values
+// in s, and stores them. runnable is the time that goroutines have waited for a processor.
 func (s *saturation) update(now time.Time, requests fairqueue.Stats, queues client.Load,
 	runnable time.Duration) client.Waits {
 	s.mu.Lock()

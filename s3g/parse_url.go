@@ -34,7 +34,7 @@ func (g *gateway) locate(r *request.Request) error {
 	// Other APIs, such as websites and IAM, share the address of S3. Each recognises its own requests.
 	for i := range g.endpoints {
 		e := &g.endpoints[i]
-		if found, err := e.Finds(r); found {
+		if found, err := e.Recognises(r); found {
 			r.Target.Level = e.Level
 			r.Endpoint = e
 			if err != nil || e.Level == request.Site { // websites have no parameters
@@ -85,7 +85,8 @@ func isCopy(r *request.Request) bool {
 // bucketPath returns the escaped path in path style, with the bucket from the host name if there
 // is one.
 func (g *gateway) bucketPath(r *http.Request) (string, error) {
-	// Most paths need not be escaped again: without a percent sign, a second decoding changes nothing.
+	// The caller will decode the result, but r.URL.Path is decoded already. If it has no percent sign, decoding it
+	// twice is harmless, and saves the work of escaping it.
 	path := r.URL.Path
 	if r.URL.RawPath != "" || strings.IndexByte(path, '%') >= 0 {
 		path = r.URL.EscapedPath()

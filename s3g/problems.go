@@ -30,13 +30,13 @@ func (s *Server) reportProblems(ctx context.Context) {
 	s.found = s.problems(time.Now())
 	s.expiring = s.expiringKeys(ctx, time.Now())
 	found := slices.Concat(s.found, s.expiring)
-	if len(found) == 0 && !s.reported { // an empty report only serves to withdraw an earlier one
+	if len(found) == 0 && !s.omListsProblems { // an empty report only serves to withdraw an earlier one
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	if s.store.ReportProblems(ctx, "s3g "+s.name()+" "+s.ip(), found) == nil {
-		s.reported = len(found) > 0
+		s.omListsProblems = len(found) > 0
 	}
 }
 

@@ -54,8 +54,8 @@ type row struct {
 // always is for operations that are never administrative.
 func always(*request.Request, *request.Verdict) bool { return true }
 
-// later is for operations whose handler identifies the caller.
-func later(*request.Request) error { return nil }
+// skipIdentify is for public operations, and for those whose handler identifies the caller.
+func skipIdentify(*request.Request) error { return nil }
 
 // Query parameters of operations that have many of them, or that several operations share.
 var (
@@ -193,7 +193,8 @@ func (g *gateway) bucketRows() []row {
 		{method: "GET", sub: "versions", op: "ListObjectVersions", params: versionsParams, routine: always,
 			action: "s3:ListBucketVersions", handle: o.ListObjectVersions},
 		{method: "POST", op: "PostObject", routine: always,
-			action: "s3:PutObject", identify: later, decides: "the form has the credentials", handle: o.PostObject},
+			action: "s3:PutObject", identify: skipIdentify, decides: "the form has the credentials",
+			handle: o.PostObject},
 	})
 }
 
@@ -423,7 +424,7 @@ func (g *gateway) serviceRows() []row {
 	})
 }
 
-// endpointRows returns the routes of the other APIs that share the address of S3. With "identify: later", the handler
+// endpointRows returns the routes of the other APIs that share the address of S3. With skipIdentify, the handler
 // identifies the caller itself. With "decides", it also checks the permissions itself, and the text says why.
 func (g *gateway) endpointRows() []row {
 	b := g.buckets
@@ -438,14 +439,14 @@ func (g *gateway) endpointRows() []row {
 		at(request.Site, []row{
 			// Websites in buckets.
 			{method: "GET HEAD", op: "GetWebsite", routine: always,
-				action: "s3:GetObject", identify: later, decides: "about each page", handle: g.websites.Serve},
+				action: "s3:GetObject", identify: skipIdentify, decides: "about each page", handle: g.websites.Serve},
 
 			// Preflight requests of browsers.
 			{method: "OPTIONS", op: "CORSPreflight", public: true, routine: always, handle: b.Preflight},
 		}),
 		at(request.Query, []row{
 			// IAM and STS, whose operations are in package iam.
-			{method: "GET POST", op: "IAM", identify: later, decides: "package iam does",
+			{method: "GET POST", op: "IAM", identify: skipIdentify, decides: "package iam does",
 				routine: changesNoIdentity, handle: g.serveIAM},
 		}),
 		at(request.MinIOAdmin, []row{

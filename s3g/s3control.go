@@ -13,7 +13,7 @@ import (
 func (g *gateway) bucketTagsAPI() request.Endpoint {
 	return request.Endpoint{
 		Level: request.Control,
-		Finds: func(r *request.Request) (bool, error) {
+		Recognises: func(r *request.Request) (bool, error) {
 			arn, ok := g.controlResource(r.Request)
 			if !ok {
 				return false, nil

@@ -34,18 +34,18 @@ var adminHTML string
 
 // Server is a running gateway.
 type Server struct {
-	cfg      Config
-	log      zerolog.Logger
-	store    storage.Store
-	gateway  *gateway
-	front    *frontend.Server
-	audit    *audit.Sink  // nil: records go to the log
-	admin    *daemon.HTTP // nil without an address
-	cancel   context.CancelFunc
-	found    []problems.Found // by the last call of reportProblems; only watch, and then flush, use it
-	expiring []problems.Found // likewise, those of access keys
-	reported bool             // om lists problems of this gateway; only watch uses it
-	watcher  sync.WaitGroup
+	cfg             Config
+	log             zerolog.Logger
+	store           storage.Store
+	gateway         *gateway
+	front           *frontend.Server
+	audit           *audit.Sink  // nil: records go to the log
+	admin           *daemon.HTTP // nil without an address
+	cancel          context.CancelFunc
+	found           []problems.Found // by the last call of reportProblems; only watch, and then flush, use it
+	expiring        []problems.Found // likewise, those of access keys
+	omListsProblems bool             // om lists problems of this gateway; only watch uses it
+	watcher         sync.WaitGroup
 
 	saturation saturation
 	refusals   refusals // only watch uses it
@@ -65,7 +65,7 @@ func Open(cfg Config, store storage.Store, log zerolog.Logger) (*Server, error) 
 	m := newMetrics(reg)
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &Server{cfg: cfg, log: log, store: store, cancel: cancel}
-	s.reported = true // om may still list problems of the previous process at this address
+	s.omListsProblems = true // om may still list problems of the previous process at this address
 	var err error
 	if s.gateway, err = newGateway(cfg, store, m, log); err != nil {
 		cancel()
@@ -80,7 +80,7 @@ func Open(cfg Config, store storage.Store, log zerolog.Logger) (*Server, error) 
 		s.watcher.Go(func() { s.audit.Run(ctx) })
 	}
 	s.gateway.health = startingHealth()
-	// The charts leave out their own requests.
+	// The console's load charts do not count the two operations with which the console fetches its figures.
 	s.gateway.consoleAPI.Load = loadchart.New(reg, "GetClusterStatus", "DescribeBuckets")
 	s.gateway.accessLogs.Enable(cfg.LogInterval, cfg.Memory.AccessLogs(), m.unlogged.Add, log)
 	if s.front, err = frontend.Open(cfg.Config, s.gateway.admission, s.gateway, m.countShed, log); err != nil {
@@ -199,8 +199,8 @@ func (s *Server) watch(ctx context.Context) {
 			return
 		case now := <-probe:
 			s.gateway.health.check(ctx, s.store)
-			s.gateway.denied.Report(now, s.log)
-			s.gateway.refused.Report(now, s.log)
+			s.gateway.denialLogLimit.Report(now, s.log)
+			s.gateway.strangerLogLimit.Report(now, s.log)
 			if s.problemsChanged(ctx, now) {
 				s.reportProblems(ctx)
 			}
@@ -209,9 +209,7 @@ func (s *Server) watch(ctx context.Context) {
 		case <-report:
 			s.reportProblems(ctx)
 		case <-repeat: // a new leader of om does not know the earlier reports
-			// The report is repeated if om has accepted problems before, or if there are problems that it has not got
-			// yet.
-			if s.reported || len(s.found)+len(s.expiring) > 0 {
+			if s.omListsProblems || len(s.found)+len(s.expiring) > 0 {
 				s.reportProblems(ctx)
 			}
 		case <-save:
@@ -253,8 +251,8 @@ func (s *Server) flush() error {
 	defer cancel()
 	s.gateway.accessLogs.Flush(ctx)
 	s.saveUses(ctx) // when each access key was last used
-	// Problems such as lost HTTPS leave the status. The next start may have another port, and could then not withdraw
-	// this report.
+	// Problems such as "HTTPS no longer works" are reported to om under this gateway's address. They are withdrawn
+	// now, because the next start may have another port, and could then not withdraw them.
 	s.withdrawLosses(ctx)
 	if s.audit == nil {
 		return nil

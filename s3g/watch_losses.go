@@ -24,15 +24,14 @@ func (s *Server) watchLosses(ctx context.Context) {
 	}
 }
 
-// findLosses returns a problem for each thing that worked before this start and no longer does: HTTPS, and access keys
-// of root. If this gateway has HTTPS, findLosses records that in the IAM directory, so that a later start without HTTPS
-// is noticed.
+// findLosses looks for two things that a restart with other settings can break: HTTPS, and the access keys of root.
+// It returns a problem for each that worked before and no longer does.
 func (s *Server) findLosses(ctx context.Context) (found []problems.Found, _ error) {
 	if err := s.ready(); err != nil {
 		return nil, err
 	}
 	directory := s.gateway.access.IAM.Directory()
-	if s.HTTPSAddr() != "" {
+	if s.HTTPSAddr() != "" { // recorded, so that a later start without HTTPS is noticed
 		if err := directory.ExpectHTTPS(ctx, true); err != nil {
 			return nil, err
 		}

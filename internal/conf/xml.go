@@ -37,15 +37,15 @@ func ParseXML(r io.Reader) ([]Property, error) {
 	limited := &io.LimitedReader{R: r, N: maxFile + 1}
 	d := xml.NewDecoder(limited)
 	var props []Property
-	inRoot := false // between <configuration> and its end tag
-	seen := false   // <configuration> has begun
+	inRoot := false  // between <configuration> and its end tag
+	sawRoot := false // <configuration> has begun
 	for {
 		tok, err := d.Token()
 		if limited.N <= 0 {
 			return nil, fmt.Errorf("more than %d bytes", maxFile)
 		}
 		if errors.Is(err, io.EOF) {
-			if !seen {
+			if !sawRoot {
 				return nil, errors.New("no <configuration> element")
 			}
 			return props, nil
@@ -56,11 +56,11 @@ func ParseXML(r io.Reader) ([]Property, error) {
 		switch t := tok.(type) {
 		case xml.StartElement:
 			if !inRoot {
-				if t.Name.Local != "configuration" || seen {
-					return nil, at(d, "want one <configuration> element, got <%s>", t.Name.Local)
+				if t.Name.Local != "configuration" || sawRoot {
+					return nil, errorAtLine(d, "want one <configuration> element, got <%s>", t.Name.Local)
 				}
 				inRoot = true
-				seen = true
+				sawRoot = true
 				continue
 			}
 			p, err := parseProperty(d, t)
@@ -72,7 +72,7 @@ func ParseXML(r io.Reader) ([]Property, error) {
 			inRoot = false
 		case xml.CharData:
 			if s := strings.TrimSpace(string(t)); s != "" {
-				return nil, at(d, "text outside of a property: %.40q", s)
+				return nil, errorAtLine(d, "text outside of a property: %.40q", s)
 			}
 		}
 	}
@@ -81,7 +81,7 @@ func ParseXML(r io.Reader) ([]Property, error) {
 // parseProperty reads the element that t opens.
 func parseProperty(d *xml.Decoder, t xml.StartElement) (Property, error) {
 	if t.Name.Local != "property" {
-		return Property{}, at(d, "want <property>, got <%s>", t.Name.Local)
+		return Property{}, errorAtLine(d, "want <property>, got <%s>", t.Name.Local)
 	}
 	var x xmlProperty
 	if err := d.DecodeElement(&x, &t); err != nil {
@@ -96,13 +96,13 @@ func parseProperty(d *xml.Decoder, t xml.StartElement) (Property, error) {
 		p.Value = *x.Value
 	}
 	if p.Name = strings.TrimSpace(p.Name); p.Name == "" {
-		return Property{}, at(d, "property without a name")
+		return Property{}, errorAtLine(d, "property without a name")
 	}
 	return p, nil
 }
 
-// at returns an error with the current line of the decoder.
-func at(d *xml.Decoder, format string, args ...any) error {
+// errorAtLine returns an error with the current line of the decoder.
+func errorAtLine(d *xml.Decoder, format string, args ...any) error {
 	line, _ := d.InputPos()
 	return fmt.Errorf("line %d: %s", line, fmt.Sprintf(format, args...))
 }

@@ -29,9 +29,9 @@ const (
 	watchTimeout   = 20 * time.Second // for one request, on a busy machine
 )
 
-// Watch is a health check that returns at once if the server is not ready, or has just become ready. While the server
-// stays ready, Watch returns only after the period. Starting a check costs a container engine far more than an idle
-// server needs, so this makes checks rare without delaying the news of a start or a failure.
+// Watch is a health check for containers that keeps running for period while the server stays ready. That makes
+// checks rare: starting one costs a container engine far more than an idle server needs. A change is still reported at
+// once. Watch returns an error as soon as the server is not ready, and nil if it has just become ready.
 func Watch(ctx context.Context, addr string, period time.Duration) error {
 	end := time.Now().Add(period)
 	for {

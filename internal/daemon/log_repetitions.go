@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// The first count is written after firstCount. Each further period is ten times as long, up to longestCount.
-	firstCount   = time.Minute
-	longestCount = time.Hour
+	// The first count is written after firstPeriod. Each further period is ten times as long, up to longestPeriod.
+	firstPeriod   = time.Minute
+	longestPeriod = time.Hour
 	// maxCounted bounds the memory. Further kinds of warnings are all written.
 	maxCounted = 1000
 )
@@ -42,14 +42,15 @@ type repeated struct {
 // WriteLevel implements zerolog.LevelWriter.
 func (r *repetitions) WriteLevel(level zerolog.Level, line []byte) (int, error) {
 	isTrouble := level == zerolog.WarnLevel || level == zerolog.ErrorLevel
-	if isTrouble && r.count(topicOf(line), line) {
+	if isTrouble && r.suppress(topicOf(line), line) {
 		return len(line), nil
 	}
 	return r.Write(line)
 }
 
-// count reports whether a line is a repetition, and has been counted.
-func (r *repetitions) count(topic string, line []byte) bool {
+// suppress reports whether a log line repeats a recent one with the same topic. It then counts the line, and the caller
+// must not write it.
+func (r *repetitions) suppress(topic string, line []byte) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if earlier := r.counted[topic]; earlier != nil {
@@ -60,7 +61,7 @@ func (r *repetitions) count(topic string, line []byte) bool {
 	// The first line of a topic is written, and begins a period in which its repetitions are only counted. Lines
 	// without a topic are never omitted.
 	if topic != "" && len(r.counted) < maxCounted {
-		r.beginPeriod(topic, firstCount)
+		r.beginPeriod(topic, firstPeriod)
 	}
 	return false
 }
@@ -82,14 +83,15 @@ func (r *repetitions) endPeriod(topic string, period time.Duration) {
 		return
 	}
 	// The fault goes on, so the next period is ten times as long.
-	r.beginPeriod(topic, min(10*period, longestCount))
+	r.beginPeriod(topic, min(10*period, longestPeriod))
 	// The line is a JSON object, which is reopened to append a field.
 	fields := bytes.TrimSuffix(omitted.last, []byte("}\n"))
 	_, _ = fmt.Fprintf(r, "%s,\"repeated\":%d}\n", fields, omitted.times) // a log cannot report its own failure
 }
 
-// topicOf returns what a line has in common with its repetitions: the message, and the names of folders, files and
-// hosts. It returns "" for a line that must not be omitted.
+// topicOf returns the key by which repetitions of a JSON log line are recognised. The key is the line without the
+// fields that vary, such as the time. So the same message about another folder or host is another topic. topicOf
+// returns "" for a line that must always be written.
 func topicOf(line []byte) string {
 	var fields map[string]any
 	if json.Unmarshal(line, &fields) != nil {

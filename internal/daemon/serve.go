@@ -51,23 +51,23 @@ func Serve(ctx context.Context, name string, c *conf.Config, log zerolog.Logger,
 		svc, err = open(ctx, traces.Provider())
 		return err
 	}
-	if err := finish(ctx, limit, start); err != nil {
+	if err := runWithGracePeriod(ctx, limit, start); err != nil {
 		return err
 	}
 	log.Info().Msg("started")
 	failure := wait(ctx, svc, c.Bool("ozone.security.enabled"), log)
 	log.Info().Msg("stopping")
-	stop() // after a failure, ctx is not done yet, and finish would wait for Close without a limit
+	stop() // the grace period of Close begins when ctx is done, which a failure of the server does not cause
 	if d, ok := svc.(Drainer); ok {
 		limit += d.DrainTimeout()
 	}
-	return errors.Join(failure, finish(ctx, limit, svc.Close))
+	return errors.Join(failure, runWithGracePeriod(ctx, limit, svc.Close))
 }
 
-// finish runs f, which starts or closes a server, and returns its error. Once ctx is done, it waits at most for limit,
-// because a server with a full disk or without file descriptors retries its writes forever. Giving up loses no
-// acknowledged data, which is in the server's write-ahead log.
-func finish(ctx context.Context, limit time.Duration, f func() error) error {
+// runWithGracePeriod runs f, which starts or closes a server, and returns its error. Once ctx is done, f has the time
+// limit to return, and is then abandoned. Otherwise a server with a full disk would retry its writes forever.
+// Abandoning f loses no acknowledged data, because that is in the write-ahead log.
+func runWithGracePeriod(ctx context.Context, limit time.Duration, f func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- f() }()
 	select {

@@ -31,14 +31,16 @@ type Process struct {
 	Share  Budget // the part of Budget for this process
 	Least  Budget // a smaller Budget is reported at the start
 
-	needed atomic.Int64 // the budget that would be enough; 0 if Budget suffices
-	since  time.Time    // from when the process has exceeded Share; zero if it does not
-	lowest int64        // the lowest demand since then
+	needed        atomic.Int64 // the budget that would be enough; 0 if Budget suffices
+	exceededSince time.Time    // from when the process has exceeded Share; zero if it does not
+	lowestDemand  int64        // the lowest demand since then
 }
 
-// Limit maintains Go's memory limit until ctx ends. If the memory in use approaches the share, the limit rises with
-// it, because Go would otherwise collect garbage without a pause. GOMEMLIMIT in the environment takes precedence.
-// report receives the Shortage whenever the needed size has grown. Limit also releases memory after each load.
+// Limit keeps Go's memory limit at p.Share until ctx ends. If the process needs more, the limit rises with the demand,
+// because Go would otherwise collect garbage without a pause. GOMEMLIMIT in the environment takes precedence.
+//
+// If the budget proves too small, Limit calls report with a warning, and again whenever the shortage grows. It also
+// returns free memory to the system when the process becomes idle.
 func (p *Process) Limit(ctx context.Context, report func(line string)) {
 	previousLimit := debug.SetMemoryLimit(-1) // a negative value only reads the limit
 	defer debug.SetMemoryLimit(previousLimit)
@@ -80,33 +82,33 @@ func (p *Process) Shortage() string {
 		p.Budget>>20, containerMiB, Setting, neededMiB)
 }
 
-// observe takes a sample of the bytes that the process needs, and records whether the budget is too small. That is so
-// if the demand stays above the process's share for the duration shortageAfter. The lowest demand in that time counts,
-// so that peaks do not.
+// observe detects a memory budget that is too small. demand is the number of bytes that the process needs now. There
+// is a shortage if the demand stays above p.Share for the time shortageAfter. observe then records a budget that would
+// suffice. That is based on the lowest demand in this time, so that short peaks do not count.
 func (p *Process) observe(now time.Time, demand int64) {
 	switch {
 	case demand <= int64(p.Share):
-		p.since = time.Time{}
-		p.need(0) // no shortage
-	case p.since.IsZero(): // the share has just been exceeded
-		p.since = now
-		p.lowest = demand
-		p.need(0)
-	case now.Sub(p.since) < shortageAfter:
-		p.lowest = min(p.lowest, demand)
+		p.exceededSince = time.Time{}
+		p.setNeededBudget(0) // no shortage
+	case p.exceededSince.IsZero(): // the share has just been exceeded
+		p.exceededSince = now
+		p.lowestDemand = demand
+		p.setNeededBudget(0)
+	case now.Sub(p.exceededSince) < shortageAfter:
+		p.lowestDemand = min(p.lowestDemand, demand)
 	default:
 		// Buffers grow with the budget, so a share that merely equals the demand would be exceeded again.
 		const marginForBuffers = 1.5
-		neededShare := marginForBuffers * float64(min(p.lowest, demand))
+		neededShare := marginForBuffers * float64(min(p.lowestDemand, demand))
 		// The operator sets the whole budget, of which this process gets only a fraction.
-		p.need(Budget(neededShare * float64(p.Budget) / float64(p.Share)))
-		p.since = now
-		p.lowest = demand
+		p.setNeededBudget(Budget(neededShare * float64(p.Budget) / float64(p.Share)))
+		p.exceededSince = now
+		p.lowestDemand = demand
 	}
 }
 
-// need records the needed budget, rounded up to that of a container with a multiple of 128 MiB.
-func (p *Process) need(b Budget) {
+// setNeededBudget records the needed budget, rounded up to that of a container with a multiple of 128 MiB.
+func (p *Process) setNeededBudget(b Budget) {
 	const step = 96 << 20 // a budget is three quarters of the container's limit
 	b = max(b, p.Least)
 	if b <= p.Budget {

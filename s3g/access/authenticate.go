@@ -37,7 +37,7 @@ func (a *Control) Authenticate(r *request.Request) (err error) {
 			return err
 		}
 	}
-	r.WithCaller()
+	r.PutCallerInContext()
 	return nil
 }
 
@@ -169,7 +169,7 @@ func (a *Control) AuthenticateQuery(r *request.Request, hash string) (err error)
 	}
 	if !a.Secure {
 		r.Caller = iam.OpenCaller(request.Text(r.Auth.AccessKey))
-		r.WithCaller()
+		r.PutCallerInContext()
 		return nil
 	}
 	if !strings.EqualFold(r.Auth.PayloadHash, hash) {
@@ -178,7 +178,7 @@ func (a *Control) AuthenticateQuery(r *request.Request, hash string) (err error)
 	if err := a.identifySigner(r); err != nil {
 		return err
 	}
-	r.WithCaller()
+	r.PutCallerInContext()
 	return nil
 }
 
@@ -250,6 +250,6 @@ func (a *Control) AuthenticateForm(r *request.Request, f *form.Form) (err error)
 			return err
 		}
 	}
-	r.WithCaller()
+	r.PutCallerInContext()
 	return nil
 }

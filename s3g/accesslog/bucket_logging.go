@@ -112,8 +112,7 @@ func (s *Service) checkLogging(r *request.Request, on *request.Resource, b clien
 	if target.Owner != b.Owner {
 		return refused.With("The owner for the bucket to be logged and the target bucket must be the same.")
 	}
-	// delivery is the question whether the logging service may write to the target.
-	delivery, err := s.delivery(r.Context(), b, target, l.TargetPrefix)
+	delivery, err := s.deliveryQuestion(r.Context(), b, target, l.TargetPrefix)
 	if err != nil {
 		return err
 	}
@@ -146,8 +145,9 @@ func validKeyFormat(f *s3xml.TargetObjectKeyFormat) bool {
 	return source == "" || source == "EventTime" || source == "DeliveryTime"
 }
 
-// delivery returns the question whether the logging service may write the log of a bucket.
-func (s *Service) delivery(ctx context.Context, source, target client.Bucket, prefix string) (*authz.Question, error) {
+// deliveryQuestion returns the question whether the logging service may write the log of a bucket.
+func (s *Service) deliveryQuestion(ctx context.Context, source, target client.Bucket,
+	prefix string) (*authz.Question, error) {
 	q := &authz.Question{
 		Caller: identity.Account, Principal: authz.LogDelivery(), Action: "s3:PutObject",
 		Bucket: access.AccessBucket(target), Key: prefix + "log", ConditionKeys: deliveryKeys{source.Name},

@@ -38,13 +38,13 @@ const (
 
 // Log collects lines and delivers them.
 type Log struct {
-	find     Finder
-	interval time.Duration // for which lines are collected for an object
-	memory   int64         // bytes that all lines may take
-	lost     func(lines float64)
-	log      zerolog.Logger
-	quiet    *lru.Cache[string, time.Time] // buckets without a log, with the time when the entry expires
-	wake     chan struct{}                 // there is something to deliver
+	find       Finder
+	interval   time.Duration // for which lines are collected for an object
+	memory     int64         // bytes that all lines may take
+	lost       func(lines float64)
+	log        zerolog.Logger
+	withoutLog *lru.Cache[string, time.Time] // buckets without a log, with the time when the entry expires
+	wake       chan struct{}                 // there is something to deliver
 
 	mu      sync.Mutex
 	batches map[batchID]*batch
@@ -58,9 +58,9 @@ type batchID struct {
 }
 
 type batch struct {
-	lines []byte // only ever appended to
-	since time.Time
-	next  time.Time // when Run looks at the batch again
+	lines       []byte // only ever appended to
+	since       time.Time
+	nextAttempt time.Time // when Run looks at the batch again
 }
 
 // New returns a log without lines. Lines are collected for the interval, and Run delivers them.
@@ -73,7 +73,7 @@ func New(find Finder, interval time.Duration, memory int64, lost func(lines floa
 	}
 	return &Log{
 		find: find, interval: interval, memory: memory, lost: lost, log: log,
-		quiet: quiet, wake: make(chan struct{}, 1), batches: map[batchID]*batch{},
+		withoutLog: quiet, wake: make(chan struct{}, 1), batches: map[batchID]*batch{},
 	}
 }
 
@@ -82,14 +82,14 @@ func (l *Log) Wants(bucket string) bool {
 	if l == nil {
 		return false
 	}
-	until, ok := l.quiet.Get(bucket)
+	until, ok := l.withoutLog.Get(bucket)
 	return !ok || !time.Now().Before(until)
 }
 
 // Changed makes a new log configuration of the bucket effective immediately.
 func (l *Log) Changed(bucket string) {
 	if l != nil {
-		l.quiet.Remove(bucket)
+		l.withoutLog.Remove(bucket)
 	}
 }
 
@@ -116,7 +116,7 @@ func (l *Log) Add(r *Record) {
 	l.size += len(b.lines) - before
 	justFilled := before < maxObject && len(b.lines) >= maxObject
 	if justFilled {
-		b.next = time.Time{} // due at once
+		b.nextAttempt = time.Time{} // due at once
 		l.notify()
 	}
 }
@@ -168,7 +168,7 @@ func (l *Log) due(all bool) map[batchID]batch {
 	due := map[batchID]batch{}
 	now := time.Now()
 	for id, b := range l.batches {
-		if all || !now.Before(b.next) {
+		if all || !now.Before(b.nextAttempt) {
 			due[id] = *b
 		}
 	}
@@ -185,7 +185,7 @@ func (l *Log) store(ctx context.Context, id batchID, b batch, flush bool) (int, 
 		return 0, err
 	}
 	if target == nil { // the bucket has no log, so its lines are dropped
-		l.quiet.Add(id.bucket, time.Now().Add(quietTime))
+		l.withoutLog.Add(id.bucket, time.Now().Add(quietTime))
 		return len(b.lines), nil
 	}
 	stillCollecting := len(b.lines) < maxObject && time.Since(b.since) < l.interval
@@ -203,7 +203,8 @@ func (l *Log) store(ctx context.Context, id batchID, b batch, flush bool) (int, 
 	return len(b.lines), target.Put(ctx, target.key(id.bucket, id.day, time.Now()), content)
 }
 
-// settle applies the result of store to a batch: it removes the first n bytes, and decides when the rest is due.
+// settle updates a batch of log lines after an attempt to store it, and schedules the next attempt. n is the number of
+// bytes that the attempt has stored or dropped, and err is its error.
 func (l *Log) settle(id batchID, n int, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -214,11 +215,11 @@ func (l *Log) settle(id batchID, n int, err error) {
 		l.lost(float64(bytes.Count(b.lines, []byte("\n"))))
 		l.dropLines(id, len(b.lines), now)
 	case err != nil:
-		b.next = now.Add(retryTime)
+		b.nextAttempt = now.Add(retryTime)
 	case n != 0:
 		l.dropLines(id, n, now)
 	case len(b.lines) < maxObject: // still collecting; a batch that has filled up meanwhile stays due
-		b.next = b.since.Add(l.interval)
+		b.nextAttempt = b.since.Add(l.interval)
 	}
 }
 
@@ -232,7 +233,7 @@ func (l *Log) dropLines(id batchID, n int, now time.Time) {
 		return
 	}
 	b.since = now
-	b.next = now.Add(l.interval)
+	b.nextAttempt = now.Add(l.interval)
 }
 
 // putLog stores an object of an access log. It belongs to the owner of the bucket, and gets the default

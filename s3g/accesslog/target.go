@@ -59,9 +59,9 @@ func (s *Service) findTarget(ctx context.Context, name string) (*Target, error) 
 		return nil, unlessMissing(err)
 	}
 	if s.access.Secure {
-		// delivery is the question whether the logging service may write to the target. Only an explicit Deny stops the
-		// log, because the permission of the user who configured it was enough too.
-		delivery, err := s.delivery(ctx, source, target, l.TargetPrefix)
+		// The logging service needs no Allow, because PutBucketLogging also accepts the permission of its caller. So
+		// only an explicit Deny stops the log.
+		delivery, err := s.deliveryQuestion(ctx, source, target, l.TargetPrefix)
 		if err != nil {
 			return nil, err
 		}

@@ -228,7 +228,7 @@ func readExpiration(r *expiration.Rule, x *s3xml.LifecycleRule) (err error) {
 	case e.Days != nil:
 		r.ExpireDays, err = positiveDays(*e.Days, "'Days' for Expiration action must be a positive integer")
 	case e.Date != nil:
-		r.ExpireDateNs, err = midnight(*e.Date)
+		r.ExpireDateNs, err = parseMidnight(*e.Date)
 	default:
 		// Delete markers have no tags and no size to filter by.
 		if len(r.Tags) > 0 {
@@ -301,9 +301,9 @@ func positiveDays(n int, complaint string) (uint32, error) {
 	return uint32(n), nil
 }
 
-// midnight parses a date in ISO 8601 and returns it in nanoseconds since 1970. It must be midnight
+// parseMidnight parses a date in ISO 8601 and returns it in nanoseconds since 1970. It must be midnight
 // UTC, within the range of such times.
-func midnight(s string) (int64, error) {
+func parseMidnight(s string) (int64, error) {
 	for _, layout := range []string{time.RFC3339, time.DateOnly, "2006-01-02T15:04:05"} {
 		t, err := time.Parse(layout, s)
 		if err != nil {

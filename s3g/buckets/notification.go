@@ -69,8 +69,7 @@ func notificationRules(doc *s3xml.NotificationConfiguration) (*notification.Conf
 	var errs []error
 	add := func(kind, arn string, r s3xml.NotificationRule) {
 		c.Targets = append(c.Targets, &notification.Rule{Id: r.ID, Kind: kind, Arn: arn, Events: r.Events})
-		// This checks the rule that was just added, also against the earlier ones, and stores its filter.
-		errs = append(errs, checkNotification(c, len(c.Targets)-1, r.Filter.Rules))
+		errs = append(errs, checkAndCompleteRule(c, len(c.Targets)-1, r.Filter.Rules))
 	}
 	for _, t := range doc.Topics {
 		add(notification.Topic, t.Topic, t)
@@ -84,9 +83,9 @@ func notificationRules(doc *s3xml.NotificationConfiguration) (*notification.Conf
 	return c, cmp.Or(errs...) // the first error
 }
 
-// checkNotification checks the rule c.Targets[i], also for conflicts with the rules before it. It completes the rule
+// checkAndCompleteRule checks the rule c.Targets[i], also for conflicts with the rules before it. It completes the rule
 // with the key filter and, if it has no id, with a random one.
-func checkNotification(c *notification.Config, i int, filter []s3xml.FilterRule) error {
+func checkAndCompleteRule(c *notification.Config, i int, filter []s3xml.FilterRule) error {
 	r := c.Targets[i]
 	if r.Arn == "" || len(r.Events) == 0 {
 		return s3err.MalformedXML

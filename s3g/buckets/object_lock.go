@@ -61,7 +61,7 @@ func readObjectLock(r *request.Request) (*client.ObjectLock, error) {
 	}
 	d := doc.Rule.DefaultRetention
 	hasOnePeriod := count(d.Days != nil, d.Years != nil) == 1
-	if !request.RetentionMode(d.Mode) || !hasOnePeriod {
+	if !request.IsRetentionMode(d.Mode) || !hasOnePeriod {
 		return nil, s3err.MalformedXML
 	}
 	if d.Days != nil {

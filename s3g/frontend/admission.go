@@ -17,9 +17,9 @@ const maxRequests = 2048
 // Admission makes requests wait for the memory of their documents, listings and small objects. Package client does the
 // same for the content of large objects.
 type Admission struct {
-	memory *fairqueue.Queue
-	least  int64 // bytes that any request counts as
-	report int64 // see ReportMemory
+	memory       *fairqueue.Queue
+	baseCharge   int64 // bytes that any request counts as
+	reportMemory int64 // see ReportMemory
 
 	mu         sync.Mutex
 	running    map[string]int // requests in progress, by user
@@ -34,11 +34,11 @@ func NewAdmission(cfg Config) *Admission {
 	return &Admission{
 		memory: fairqueue.New(cfg.Memory.Requests()),
 		// Every request is charged at least this much, so no more than maxRequests fit into the memory.
-		least: max(cfg.Memory.Requests()/maxRequests, 32<<10),
+		baseCharge: max(cfg.Memory.Requests()/maxRequests, 32<<10),
 		// The memory of a report, which is a large response such as a listing with metadata. A quarter of the whole
 		// lets one user have two reports at a time, and leaves enough for another user.
-		report:  max(min(cfg.Memory.Requests()/4, 16<<20), ListingMemory),
-		running: map[string]int{},
+		reportMemory: max(min(cfg.Memory.Requests()/4, 16<<20), ListingMemory),
+		running:      map[string]int{},
 		// One user must leave a quarter of the connections to the others.
 		maxRunning: cfg.connections() - cfg.connections()/4,
 		linger:     newLinger(cfg),
@@ -51,7 +51,7 @@ const ListingMemory = 2 << 20
 
 // ReportMemory returns the charge for a response that has no pages, or whose entries contain documents, until its size
 // is known. With little memory, one user gets two at a time, which leaves enough for that of another user.
-func (a *Admission) ReportMemory() int64 { return a.report }
+func (a *Admission) ReportMemory() int64 { return a.reportMemory }
 
 // Demand is the memory that a request waits for.
 type Demand struct {
@@ -60,9 +60,9 @@ type Demand struct {
 	Streaming bool // the request will call Writer.KeepMemory
 }
 
-// Admit waits until the request of w may use the memory of d, instead of what the request has held so far. The
-// request keeps the memory until its response begins, and from then on only as many bytes as the response has. The
-// error is SlowDown, see fairqueue.Queue.Admit, or that of ctx.
+// Admit reserves the memory d for the request of w, and waits until that is available. It first releases any earlier
+// reservation of the request. When the response begins, the reservation shrinks to the size of the response. Admit
+// returns SlowDown if the queue for memory is overloaded.
 func (a *Admission) Admit(ctx context.Context, w *Writer, d Demand) (err error) {
 	w.ReleaseMemory()
 	// The queue tells requests apart by their user, and by how much memory they hold for how long. A request that still
@@ -73,7 +73,7 @@ func (a *Admission) Admit(ctx context.Context, w *Writer, d Demand) (err error) 
 		Slow:      d.Receiving,
 		Streaming: d.Streaming,
 	}
-	w.memory, err = a.memory.Admit(ctx, class, a.least+d.Bytes) // least is what any request costs
+	w.memory, err = a.memory.Admit(ctx, class, a.baseCharge+d.Bytes)
 	if errors.Is(err, fairqueue.ErrBusy) {
 		return s3err.SlowDown.Wrap(err)
 	}

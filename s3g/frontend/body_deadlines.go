@@ -26,12 +26,12 @@ type Body struct {
 	admission *Admission
 	linger    *linger // nil: the rest of the body can stay unread
 
-	release func()                // see SetMemory; nil once it has been called
-	reserve func(more bool) error // likewise
-	total   int64                 // bytes read
+	releaseMemory func()                // see SetMemory; nil once it has been called
+	reserveMemory func(more bool) error // likewise
+	total         int64                 // bytes read
 
-	check   func() error // see SetCheck; may be nil
-	checked time.Time    // when check was set, or has last passed
+	checkPermission func() error // see SetCheck; may be nil
+	lastCheck       time.Time    // when checkPermission was set, or has last passed
 
 	ended    bool          // the body has been read to its end
 	deadline time.Time     // of the connection, as last set
@@ -59,15 +59,15 @@ func (a *Admission) NewBody(w http.ResponseWriter, r *http.Request) *Body {
 // SetMemory makes Read call release before it first waits for the client, and reserve once FreeBytes or the whole body
 // have arrived. Read fails with the error of reserve.
 func (b *Body) SetMemory(release func(), reserve func(more bool) error) {
-	b.release = release
-	b.reserve = reserve
+	b.releaseMemory = release
+	b.reserveMemory = reserve
 }
 
 // SetCheck makes Read call check every few seconds, and fail with its error.
 func (b *Body) SetCheck(check func() error) {
 	if b != nil {
-		b.check = check
-		b.checked = time.Now()
+		b.checkPermission = check
+		b.lastCheck = time.Now()
 	}
 }
 
@@ -117,8 +117,8 @@ func (b *Body) ExpectAtOnce() {
 	}
 }
 
-// extend sets the deadline to the stall time from now, unless more than half of it is left.
-func (b *Body) extend(now time.Time) {
+// extendDeadline sets the deadline to the stall time from now, unless more than half of it is left.
+func (b *Body) extendDeadline(now time.Time) {
 	if stall := b.admission.stall; !b.isFinal && b.deadline.Sub(now) < stall/2 {
 		b.deadline = now.Add(stall)
 		_ = b.control.SetReadDeadline(b.deadline) // test recorders do not support it
@@ -127,25 +127,25 @@ func (b *Body) extend(now time.Time) {
 
 // Read reads from the client. It returns RequestTimeout if the client is too slow.
 func (b *Body) Read(p []byte) (int, error) {
-	// check ends a slow upload whose caller has lost the permission for it.
-	if b.check != nil && time.Since(b.checked) >= bodyCheckInterval {
-		if err := b.check(); err != nil {
+	// The caller may lose the permission while a slow upload is under way.
+	if b.checkPermission != nil && time.Since(b.lastCheck) >= bodyCheckInterval {
+		if err := b.checkPermission(); err != nil {
 			return 0, err
 		}
-		b.checked = time.Now()
+		b.lastCheck = time.Now()
 	}
-	// Silent clients must not use up the memory. So the request gives its memory back before the first read (release),
-	// and waits for it again once FreeBytes or the whole body have arrived (reserve). Each happens only once.
-	if b.release != nil {
-		b.release()
-		b.release = nil
+	// Silent clients must not use up the memory. So the request gives its memory back before the first read, and
+	// reserves it again once FreeBytes or the whole body have arrived. Each function is cleared, so that it runs once.
+	if b.releaseMemory != nil {
+		b.releaseMemory()
+		b.releaseMemory = nil
 	}
-	n, err := b.read(p)
+	n, err := b.readWithDeadline(p)
 	b.total += int64(n)
 	needsMemory := b.total >= FreeBytes || b.ended
-	if needsMemory && b.reserve != nil {
-		reserve := b.reserve
-		b.reserve = nil
+	if needsMemory && b.reserveMemory != nil {
+		reserve := b.reserveMemory
+		b.reserveMemory = nil
 		stillReceiving := !b.ended
 		if err := reserve(stillReceiving); err != nil {
 			return 0, err
@@ -154,10 +154,10 @@ func (b *Body) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// read reads under the rolling deadline, and lifts the deadline when the body ends.
-func (b *Body) read(p []byte) (int, error) {
+// readWithDeadline reads under the rolling deadline, and lifts the deadline when the body ends.
+func (b *Body) readWithDeadline(p []byte) (int, error) {
 	start := time.Now()
-	b.extend(start)
+	b.extendDeadline(start)
 	n, err := b.ReadCloser.Read(p)
 	switch {
 	case err == nil:

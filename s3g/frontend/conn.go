@@ -69,11 +69,11 @@ type conn struct {
 	linger  *linger
 	buffers *sync.Pool
 
-	// unhandled is true from the end of a response until the handler starts with the next
+	// awaitsHandler is true from the end of a response until the handler starts with the next
 	// request. Only net/http itself writes in that time: the response to a request that it
 	// cannot parse. It is always false on connections with TLS, which carry TLS records.
-	unhandled atomic.Bool
-	framing   framing // of the current request
+	awaitsHandler atomic.Bool
+	framing       framing // of the current request
 
 	// net/http buffers 4 KiB, so it needs two writes for the headers and a small object. Each write
 	// takes a tenth of the processor time of the request. See join.
@@ -93,7 +93,7 @@ func (c *conn) join(write func()) {
 func (c *conn) expectRequest() {
 	if c.plain {
 		c.framing.reset()
-		c.unhandled.Store(true)
+		c.awaitsHandler.Store(true)
 	}
 }
 
@@ -104,14 +104,15 @@ func withConn(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 
-// startRequest returns a handler that tells the connection that the head of a request has ended, and then calls next.
+// startRequest wraps next. It tells the connection that the request's headers have ended and a handler takes over.
+// It also guards against request smuggling.
 func startRequest(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var head *framing
 		switch c := r.Context().Value(connKey{}).(type) {
 		case *conn:
-			// From now on, writes come from the handler, and must not be replaced like the errors of net/http.
-			c.unhandled.Store(false)
+			// Until now, conn.Write has replaced error responses, because they could only come from net/http.
+			c.awaitsHandler.Store(false)
 			head = &c.framing
 		case *tlsConn:
 			head = &c.framing
@@ -139,7 +140,7 @@ func (c *conn) Read(p []byte) (int, error) {
 // Write writes p, with two special cases. It replaces the error responses of net/http itself with those of S3. And
 // while c.joining is set, it holds p back, to send it together with the next write.
 func (c *conn) Write(p []byte) (int, error) {
-	if c.unhandled.Load() { // no handler runs, so p comes from net/http
+	if c.awaitsHandler.Load() { // no handler runs, so p comes from net/http
 		if early := earlyResponse(p, &c.framing); early != nil {
 			_, err := c.write(early)
 			// net/http closes the connection next. What the client still sends is read first, so that it gets the

@@ -34,8 +34,9 @@ func (f *framing) read(from io.Reader, p []byte) (int, error) {
 	return n, err
 }
 
-// readFewLines reads, and withholds the lines beyond readAheadLines for the next call. That bounds how many headers of
-// a pipelined request net/http can read ahead before they are counted.
+// readFewLines reads into p, but returns at most readAheadLines lines. It keeps the rest for the next call. This
+// protects the limit on the number of headers: net/http reads ahead into the next request on a connection, and those
+// lines are not counted.
 func (f *framing) readFewLines(from io.Reader, p []byte) (int, error) {
 	if len(f.withheld) > 0 {
 		n := copy(p, firstLines(f.withheld))

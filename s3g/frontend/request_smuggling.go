@@ -12,15 +12,15 @@ import (
 type framing struct {
 	withheld []byte // see readFewLines; needs no lock, because reads do not overlap
 
-	mu          sync.Mutex // net/http reads ahead while a handler runs
-	line        [len(transferEncoding)]byte
-	n           int  // bytes of line
-	lines       int  // of the head, see read
-	handled     bool // the handler has the request
-	started     bool // the request line has ended
-	complete    bool // the head has ended
-	hasLength   bool // there is a Content-Length
-	hasEncoding bool // there is a Transfer-Encoding
+	mu             sync.Mutex // net/http reads ahead while a handler runs
+	line           [len(transferEncoding)]byte
+	lineLength     int  // bytes of line
+	lines          int  // of the head, see read
+	handled        bool // the handler has the request
+	sawRequestLine bool // the request line has ended
+	headEnded      bool // the head has ended
+	hasLength      bool // there is a Content-Length
+	hasEncoding    bool // there is a Transfer-Encoding
 }
 
 const (
@@ -32,9 +32,9 @@ const (
 func (f *framing) reset() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.n = 0
-	f.started = false
-	f.complete = false
+	f.lineLength = 0
+	f.sawRequestLine = false
+	f.headEnded = false
 	f.hasLength = false
 	f.hasEncoding = false
 	f.lines = 0
@@ -49,33 +49,33 @@ func (f *framing) scan(p []byte) {
 	if f.handled { // the handler has the request, so the head is over
 		return
 	}
-	for !f.complete && len(p) > 0 {
+	for !f.headEnded && len(p) > 0 {
 		line, rest, ended := bytes.Cut(p, []byte("\n"))
 		// A line can arrive in several reads. Only its start is kept, which is enough to recognise the header's name.
-		f.n += copy(f.line[f.n:], line)
+		f.lineLength += copy(f.line[f.lineLength:], line)
 		if !ended {
 			return
 		}
-		f.endLine(f.line[:f.n])
-		f.n = 0
+		f.endLine(f.line[:f.lineLength])
+		f.lineLength = 0
 		p = rest
 	}
 }
 
-// endLine counts a line of a request's head, and notes whether it is Transfer-Encoding or Content-Length. line has been
-// cut to the length of "transfer-encoding:", so only the shorter name needs a comparison of the prefix.
+// endLine processes one line of a request's head. It counts the line, and notes the headers Transfer-Encoding and
+// Content-Length. line has only the first bytes of the line, at most as many as "transfer-encoding:".
 func (f *framing) endLine(line []byte) {
 	switch {
 	case len(line) == 0 || line[0] == '\r':
 		// An empty line ends the head, but net/http also accepts empty lines before the request line.
-		f.complete = f.started
+		f.headEnded = f.sawRequestLine
 		return
 	case bytes.EqualFold(line, []byte(transferEncoding)):
 		f.hasEncoding = true
 	case len(line) >= len(contentLength) && bytes.EqualFold(line[:len(contentLength)], []byte(contentLength)):
 		f.hasLength = true
 	}
-	f.started = true
+	f.sawRequestLine = true
 	f.lines++
 }
 
@@ -87,7 +87,7 @@ func (f *framing) ambiguous(r *http.Request) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(r.TransferEncoding) > 0 {
-		sawWholeHead := f.hasEncoding && f.complete
+		sawWholeHead := f.hasEncoding && f.headEnded
 		return f.hasLength || !sawWholeHead
 	}
 	return f.hasEncoding || !r.ProtoAtLeast(1, 1)

@@ -33,6 +33,7 @@ func (s *Service) findBucketChanges(r *request.Request, o client.UndoOptions) (f
 		return found, s3err.InvalidRequest.With("The deleted bucket has had other settings (" +
 			strings.Join(found.Settings, ", ") + "). Confirm that you trust the present ones.")
 	}
+	// Replaced is only found for an undo of the present bucket to a time, and not to a snapshot.
 	if fromDeletedBucket || o.At.Time.IsZero() {
 		return found, nil
 	}

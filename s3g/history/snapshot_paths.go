@@ -21,9 +21,10 @@ type Service struct {
 	DefaultOwnership string
 }
 
-// Locate finds out whether r reads below .snapshot/. It runs before r is authorized, so that policies, handlers
-// and logs see the real key and the point in time. A path that it does not translate is an ordinary key, so websites
-// and archives never show the past.
+// Locate translates a read below .snapshot/ into a read of the past. For example, .snapshot/monday/a.txt becomes the
+// key a.txt, and r.Folder names the snapshot monday. The sources of copies and the prefixes of listings are recognised
+// too. Locate runs before the authorization, so that policies and logs see the real key and the point in time.
+// Websites and archives are not translated, so they never show the past.
 func (s *Service) Locate(r *request.Request) (err error) {
 	switch {
 	case r.Target.Copy:

@@ -83,6 +83,7 @@ func (s *Service) SetBucketHistory(w http.ResponseWriter, r *request.Request, on
 		return err
 	}
 	window := time.Duration(to.WindowSeconds) * time.Second
+	// SetBucket changes only one setting at a time.
 	for _, change := range []client.BucketChange{{UndoWindow: &window}, {Schedule: &to.SnapshotSchedule}} {
 		change.ProtectHistory = s.Access.Secure
 		if _, err := s.Store.SetBucket(r.Context(), r.BucketRef(), change, r.ExpectedOwner(on)); err != nil {

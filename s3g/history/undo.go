@@ -99,8 +99,8 @@ func (s *Service) UndoChanges(w http.ResponseWriter, r *request.Request, on *req
 	})
 	page := undoPage{
 		Changes: make([]change, len(plan.Steps)), Next: base64.RawURLEncoding.EncodeToString(plan.Next),
-		Warnings: s.wordWarnings(r, on, plan.Warnings, o.By), Began: plan.Began.String(),
-		Folders: wordFolders(plan.Folders),
+		Warnings: s.describeWarnings(r, on, plan.Warnings, o.By), Began: plan.Began.String(),
+		Folders: describeFolders(plan.Folders),
 	}
 	if page.bucketChanges, err = s.findBucketChanges(r, o); err != nil {
 		return err
@@ -177,8 +177,8 @@ func (s *Service) readUndo(r *request.Request, on *request.Resource) (o client.U
 	return o, sel, err
 }
 
-// allowStep decides whether the caller may read the version that a step brings back, and could write it with its
-// tags, ACL, lock and encryption. The audit log records the first denial.
+// allowStep authorizes one step of an undo. The caller needs the permissions to do the same by hand: to delete the
+// object, or to copy its version from the point in time at.
 func (s *Service) allowStep(r *request.Request, on *request.Resource, at client.PointInTime,
 	step *client.UndoStep) error {
 	if !s.Access.Secure {
@@ -194,7 +194,7 @@ func (s *Service) allowStep(r *request.Request, on *request.Resource, at client.
 	o := step.Version
 	o.Bucket = b
 	// Policies are evaluated for the PUT that would write this version.
-	put := putOf(r, &o, step.Replaces)
+	put := equivalentPut(r, &o, step.Replaces)
 	if o.DeleteMarker || step.Deletes { // such a step is authorized as a DELETE
 		ref := put.KeyRef()
 		if step.Deletes && step.Noncurrent { // only one version is deleted, and not the key
@@ -226,9 +226,9 @@ func (s *Service) allowCopyFromPast(put *request.Request, on *request.Resource, 
 		access.CheckPublicACL(b, o.ACL))
 }
 
-// putOf returns the PUT with which the caller of r would write o. The conditions of policies then see the object
-// that an undo brings back, and not headers that the caller has chosen.
-func putOf(r *request.Request, o *client.Object, replaces bool) *request.Request {
+// equivalentPut returns the PUT with which the caller of r would write o. The conditions of policies then see the
+// object that an undo brings back, and not headers that the caller has chosen.
+func equivalentPut(r *request.Request, o *client.Object, replaces bool) *request.Request {
 	h := http.Header{"User-Agent": r.Header["User-Agent"], "Referer": r.Header["Referer"]}
 	if !replaces { // this satisfies policies that forbid overwriting
 		h.Set("If-None-Match", "*")

@@ -11,8 +11,9 @@ type warning struct {
 	Text string
 }
 
-// wordWarnings returns the warnings that the caller may see. by is the user whose changes are undone.
-func (s *Service) wordWarnings(r *request.Request, on *request.Resource, list undowarning.List, by string) []warning {
+// describeWarnings returns the warnings that the caller may see. by is the user whose changes are undone.
+func (s *Service) describeWarnings(r *request.Request, on *request.Resource, list undowarning.List,
+	by string) []warning {
 	worded := []warning{}
 	for _, w := range list {
 		revealsUploads := w.Kind == undowarning.Uploads
@@ -31,7 +32,7 @@ type folder struct {
 	Consequence string // of the warning
 }
 
-func wordFolders(folders []undowarning.Folder) []folder {
+func describeFolders(folders []undowarning.Folder) []folder {
 	worded := []folder{}
 	for _, f := range folders {
 		worded = append(worded, folder{f.Name, f.Text(), f.Consequence()})

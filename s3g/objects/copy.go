@@ -73,7 +73,7 @@ func (s *Service) CopyError(src client.KeyRef, r *request.Request, err error) er
 	if errors.Is(err, ozerr.KeyNotFound) {
 		// GetObject returns a delete marker together with an error.
 		if o, _ := s.Store.GetObject(r.Context(), src, anyOwner); o.DeleteMarker {
-			return markerSource(src, &o)
+			return deleteMarkerSourceError(src, &o)
 		}
 	}
 	return request.SourceError(src, r, err)
@@ -87,8 +87,8 @@ func setSourceVersionHeader(h http.Header, src *client.Object) {
 	}
 }
 
-// markerSource returns the error for a copy whose source is a delete marker.
-func markerSource(src client.KeyRef, o *client.Object) error {
+// deleteMarkerSourceError returns the error for a copy whose source is a delete marker.
+func deleteMarkerSourceError(src client.KeyRef, o *client.Object) error {
 	if src.VersionID != "" {
 		return s3err.InvalidRequest.With(
 			"The source of a copy request may not specifically refer to a delete marker by version id.")
@@ -198,11 +198,11 @@ func (s *Service) copyVersion(r *request.Request, on *request.Resource, src clie
 	if !sharable(from, spec) || !s.Classes.suits(from, to, o.Meta.StorageClass) {
 		return s.copyBytes(r, from, customer, spec, o)
 	}
-	wrongETag, err := s.hasWrongETag(r, from)
+	untrustedETag, err := s.hasUntrustedETag(r, from)
 	if err != nil {
 		return client.Object{}, err
 	}
-	if wrongETag { // an imported ETag does not match the bytes, and writing them again computes the right one
+	if untrustedETag { // writing the bytes again computes the right one
 		return s.copyBytes(r, from, customer, spec, o)
 	}
 	// om looks up the source again, and must not share the blocks of a newer version.

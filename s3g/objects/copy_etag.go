@@ -6,10 +6,10 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 )
 
-// hasWrongETag reports whether the source of a copy was imported with an ETag that does not match its bytes. The
-// sender has chosen that ETag, so a copy must not inherit it. An object without parts is read for the comparison. With
-// SSE-C and SSE-KMS, ETags never follow from the bytes.
-func (s *Service) hasWrongETag(r *request.Request, from *client.Object) (bool, error) {
+// hasUntrustedETag reports whether a copy must not inherit the ETag of its source. That can only happen with an
+// imported source, because the importer has chosen its ETag. Such an ETag is trusted only if it can be recomputed: from
+// the ETags of the parts, or else by reading the bytes. With SSE-C and SSE-KMS, ETags are random, so any will do.
+func (s *Service) hasUntrustedETag(r *request.Request, from *client.Object) (bool, error) {
 	hasRandomETag := from.Encryption != nil && from.Encryption.Kind != sse.KindS3
 	if !from.ForeignETag || hasRandomETag {
 		return false, nil

@@ -54,7 +54,7 @@ func (s *Service) DeleteObjects(w http.ResponseWriter, r *request.Request, on *r
 		if err := r.Context().Err(); err != nil { // the client has gone, and decisions may take long
 			return err
 		}
-		key, err := deleteKey(o)
+		key, err := parseDeleteEntry(o)
 		if err == nil {
 			err = s.allowDeletion(r, on, &key)
 		}
@@ -128,8 +128,8 @@ func readDelete(r *request.Request) (*s3xml.Delete, error) {
 	return req, nil
 }
 
-// deleteKey converts one entry for the store.
-func deleteKey(o s3xml.ObjectIdentifier) (client.DeleteKey, *s3err.Error) {
+// parseDeleteEntry checks one <Object> of a DeleteObjects request, and returns its key, version and conditions.
+func parseDeleteEntry(o s3xml.ObjectIdentifier) (client.DeleteKey, *s3err.Error) {
 	key := client.DeleteKey{Key: *o.Key}
 	if o.VersionID != nil {
 		key.VersionID = *o.VersionID

@@ -61,7 +61,7 @@ type view struct {
 func (s *Service) openObject(w http.ResponseWriter, r *request.Request,
 	on *request.Resource) (client.Object, view, error) {
 	isAnonymous := s.Access.Secure && r.Auth.Kind == sigv4.Anonymous
-	if isAnonymous && overridden(r.Query) {
+	if isAnonymous && overridesHeaders(r.Query) {
 		return client.Object{}, view{}, s3err.InvalidRequest.With(
 			"Request specific response headers cannot be used for anonymous GET requests.")
 	}
@@ -188,8 +188,8 @@ var overrides = [...]override{
 	{"response-content-encoding", "Content-Encoding"},
 }
 
-// overridden reports whether q replaces headers. Only signed requests may do so.
-func overridden(q url.Values) bool {
+// overridesHeaders reports whether q replaces headers. Only signed requests may do so.
+func overridesHeaders(q url.Values) bool {
 	return slices.ContainsFunc(overrides[:], func(o override) bool { return q.Has(o.param) })
 }
 

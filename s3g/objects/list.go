@@ -24,9 +24,9 @@ type listing struct {
 	encoding string              // encoding-type, "" or "url"
 	owners   func(name string) s3xml.Owner
 	bucket   client.Bucket // as authorized; empty in open mode, where writers own their objects
-	// metadata returns the metadata of an object that the caller may read; nil if the request does
+	// readMetadata returns the metadata of an object that the caller may read; nil if the request does
 	// not ask for it.
-	metadata func(o *client.Object) (s3xml.ListedMetadata, error)
+	readMetadata func(o *client.Object) (s3xml.ListedMetadata, error)
 }
 
 func (l listing) owner(o *client.ObjectInfo) s3xml.Owner {
@@ -48,7 +48,7 @@ func (s *Service) parseListing(r *request.Request, on *request.Resource) (listin
 	l.ExpectedOwner = r.ExpectedOwner(on)
 	l.Metadata = r.Query.Get("metadata") == "true" // MinIO's extension
 	if l.Metadata {
-		l.metadata = func(o *client.Object) (s3xml.ListedMetadata, error) {
+		l.readMetadata = func(o *client.Object) (s3xml.ListedMetadata, error) {
 			return s.listedMetadata(r, on, l.bucket, o)
 		}
 	}
@@ -204,9 +204,9 @@ func (l listing) contents(page client.Listing, withOwner bool) ([]s3xml.Contents
 			who := l.owner(o)
 			out[i].Owner = &who
 		}
-		if l.metadata != nil { // the request has MinIO's parameter metadata=true
+		if l.readMetadata != nil { // the request has MinIO's parameter metadata=true
 			var err error
-			if out[i].ListedMetadata, err = l.metadata(&client.Object{ObjectInfo: *o}); err != nil {
+			if out[i].ListedMetadata, err = l.readMetadata(&client.Object{ObjectInfo: *o}); err != nil {
 				return nil, err
 			}
 		}

@@ -38,9 +38,9 @@ func (s *Service) ListObjectVersions(w http.ResponseWriter, r *request.Request, 
 	}
 	for i := range page.Versions {
 		e := l.entry(&page.Versions[i])
-		// l.metadata is set if the request has MinIO's parameter metadata=true.
-		if l.metadata != nil && !page.Versions[i].DeleteMarker {
-			if e.ListedMetadata, err = l.metadata(&page.Versions[i]); err != nil {
+		// l.readMetadata is set if the request has MinIO's parameter metadata=true.
+		if l.readMetadata != nil && !page.Versions[i].DeleteMarker {
+			if e.ListedMetadata, err = l.readMetadata(&page.Versions[i]); err != nil {
 				return err
 			}
 		}

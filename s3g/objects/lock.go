@@ -12,9 +12,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
 
-// lookupLocked is Lookup for operations that need object lock. As in om, a bucket without object lock is reported
+// lookupInLockBucket is Lookup for operations that need object lock. As in om, a bucket without object lock is reported
 // even if the object is missing too.
-func (s *Service) lookupLocked(r *request.Request, on *request.Resource) (client.Object, error) {
+func (s *Service) lookupInLockBucket(r *request.Request, on *request.Resource) (client.Object, error) {
 	o, lookupErr := s.Access.Lookup(r, on)
 	if lookupErr != nil && !storage.Absent(lookupErr) {
 		return o, lookupErr
@@ -34,7 +34,7 @@ func (s *Service) lookupLocked(r *request.Request, on *request.Resource) (client
 
 // GetObjectRetention handles GET ?retention.
 func (s *Service) GetObjectRetention(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
-	o, err := s.lookupLocked(r, on)
+	o, err := s.lookupInLockBucket(r, on)
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func parseRetention(doc *s3xml.Retention, now time.Time) (*client.Retention, err
 		return new(client.Retention), nil
 	}
 	until, err := time.Parse(time.RFC3339, doc.RetainUntilDate)
-	if err != nil || !request.RetentionMode(doc.Mode) {
+	if err != nil || !request.IsRetentionMode(doc.Mode) {
 		return nil, s3err.MalformedXML
 	}
 	if !until.After(now) {
@@ -86,7 +86,7 @@ func parseRetention(doc *s3xml.Retention, now time.Time) (*client.Retention, err
 
 // GetObjectLegalHold handles GET ?legal-hold.
 func (s *Service) GetObjectLegalHold(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
-	o, err := s.lookupLocked(r, on)
+	o, err := s.lookupInLockBucket(r, on)
 	if err != nil {
 		return err
 	}

@@ -120,7 +120,7 @@ func (s *Service) UploadPartCopy(w http.ResponseWriter, r *request.Request, on *
 	}
 	// Sharing is refused if the range does not consist of whole blocks, or has been deleted meanwhile.
 	sharingRefused := errors.Is(err, ozerr.InvalidRequest)
-	if !canShare || sharingRefused {
+	if !canShare || sharingRefused { // read the bytes, and write them as a new part
 		var body *payload.Body
 		var done func()
 		if body, done, err = s.readSource(r, &src, key, srcRange, up.ChecksumAlgorithm); err == nil {
@@ -141,10 +141,11 @@ func (s *Service) UploadPartCopy(w http.ResponseWriter, r *request.Request, on *
 	return request.WriteXML(w, doc)
 }
 
-// sharablePart returns the size and the digests of a range of src, if a part of up can share its blocks. The range must
-// be one part of src, or all of an object without parts: the digests of other ranges are unknown, and a piece of a
-// block would keep all of it on the disks. Clients that upload and copy with the same part size ask for such ranges.
-// first has the part of src in which the range begins.
+// sharablePart reports whether UploadPartCopy can share the blocks of the range want instead of copying the bytes. If
+// so, it returns the size and the digests of the new part. first has the part of src in which the range begins.
+//
+// The range must be exactly one part of src, or a whole object without parts. The digests of other ranges are unknown,
+// and sharing a piece of a block would keep the whole block on the disks.
 func (s *Service) sharablePart(src *client.Object, first client.PartRange, want span,
 	up *client.Upload) (client.Part, bool) {
 	encrypted := src.Encryption != nil || up.Encryption != nil
@@ -185,7 +186,7 @@ func (s *Service) partSource(r *request.Request, on *request.Resource) (client.O
 	}
 	if err != nil {
 		if src.DeleteMarker {
-			return src, span{}, markerSource(ref, &src)
+			return src, span{}, deleteMarkerSourceError(ref, &src)
 		}
 		return src, span{}, request.SourceError(ref, r, err)
 	}

@@ -22,9 +22,9 @@ const (
 	renameKeepsTags = true // for AllowSource
 )
 
-// RenameObject handles PUT ?renameObject. om renames the object in one step and keeps everything else.
-// AWS offers the operation for directory buckets, which have no permissions for single operations. Here
-// the caller needs those of a copy and of the deletion of the source, and that of an ACL that shares the object.
+// RenameObject handles PUT ?renameObject. om changes the key in one step, and keeps all else about the object. The
+// caller needs the permissions to copy the source, to delete it, and to set its ACL if that grants access to others.
+// AWS is no model for this: it only renames in directory buckets, which lack such permissions.
 func (s *Service) RenameObject(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	src, err := s.renameSource(r, on)
 	if err != nil {

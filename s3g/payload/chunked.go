@@ -75,7 +75,7 @@ func (cr *chunkReader) Read(p []byte) (int, error) {
 		if cr.done {
 			return 0, io.EOF
 		}
-		if err := cr.next(); err != nil {
+		if err := cr.nextChunk(); err != nil {
 			return 0, err
 		}
 	}
@@ -93,16 +93,16 @@ func (cr *chunkReader) Read(p []byte) (int, error) {
 	return n, readError(err)
 }
 
-// next ends a chunk and starts another. Bytes are returned before the signature of their chunk
+// nextChunk ends a chunk and starts another. Bytes are returned before the signature of their chunk
 // has been verified: if it is wrong, the body as a whole fails before its end.
-func (cr *chunkReader) next() error {
+func (cr *chunkReader) nextChunk() error {
 	if cr.started {
 		if err := cr.endOfData(); err != nil {
 			return err
 		}
 	}
 	cr.started = true
-	size, signature, err := cr.header()
+	size, signature, err := cr.readChunkHeader()
 	if err != nil {
 		return err
 	}
@@ -142,8 +142,8 @@ func (cr *chunkReader) verifyChunk() error {
 	return err
 }
 
-// header reads `hex-size[;chunk-signature=SIG]CRLF`.
-func (cr *chunkReader) header() (size int64, signature string, err error) {
+// readChunkHeader reads `hex-size[;chunk-signature=SIG]CRLF`.
+func (cr *chunkReader) readChunkHeader() (size int64, signature string, err error) {
 	line, err := cr.r.ReadSlice('\n')
 	switch {
 	case errors.Is(err, bufio.ErrBufferFull):
@@ -189,9 +189,9 @@ func (cr *chunkReader) finish() error {
 		return readError(err)
 	case len(rest) > maxTrailers:
 		return malformed("trailer too long")
-	case !cr.claims.trailing && len(bytes.TrimSpace(rest)) > 0:
+	case !cr.claims.allowsTrailer && len(bytes.TrimSpace(rest)) > 0:
 		return malformed("bytes after the last chunk")
-	case !cr.claims.trailing:
+	case !cr.claims.allowsTrailer:
 		return nil
 	}
 	return cr.readTrailers(rest)
@@ -241,7 +241,7 @@ func (cr *chunkReader) addTrailer(name, value string) {
 // headers announced.
 func (cr *chunkReader) verifyTrailer(signature string) error {
 	announced := 0 // the number of lines: x-amz-trailer names at most one checksum
-	if t := cr.claims.trailer; t != nil {
+	if t := cr.claims.trailerAlgorithm; t != nil {
 		announced = 1
 		if _, ok := cr.trailers[strings.ToLower(t.header)]; !ok {
 			return s3err.MalformedTrailerError
@@ -262,7 +262,7 @@ func (cr *chunkReader) verifyTrailer(signature string) error {
 
 // trailer returns the value of the announced checksum.
 func (cr *chunkReader) trailer() string {
-	return cr.trailers[strings.ToLower(cr.claims.trailer.header)]
+	return cr.trailers[strings.ToLower(cr.claims.trailerAlgorithm.header)]
 }
 
 // malformed returns the error for invalid aws-chunked encoding.

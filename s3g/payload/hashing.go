@@ -9,10 +9,10 @@ import (
 const (
 	// queued is how many reads can wait for a slow hash, so that the network is not blocked while
 	// MD5 gets little CPU time.
-	queued    = 2
-	pieceSize = 256 << 10 // smaller reads are collected before they go through a lane
-	copySize  = 64 << 10  // the same for reads that must be copied
-	promoteAt = 64 << 10  // larger bodies are hashed in lanes
+	queued        = 2
+	pieceSize     = 256 << 10 // smaller reads are collected before they go through a lane
+	copySize      = 64 << 10  // the same for reads that must be copied
+	largeBodySize = 64 << 10  // larger bodies are hashed in lanes
 )
 
 // piece holds the bytes of one read on their way through a lane.
@@ -29,20 +29,20 @@ type sum struct {
 }
 
 // digester computes all hashes of one body. write computes those of small bodies. For larger
-// bodies, start moves each slow hash to a goroutine (a lane), which reads the bytes while they
+// bodies, startLanes moves each slow hash to a goroutine (a lane), which reads the bytes while they
 // are being stored. CRCs are fast enough to stay in write.
 type digester struct {
 	sums  []sum
 	array [3]sum // what sums starts on: MD5, a checksum, the content's SHA-256
 
 	lanes  []chan piece
-	copied *copied // not in a lane yet
+	buffer *laneBuffer // not in a lane yet
 	wg     sync.WaitGroup
 }
 
-// add returns the index in sums of the hash with that algorithm, and adds the hash if there is none. A new hash must be
-// added before the first write.
-func (d *digester) add(a *algorithm) int {
+// findOrAdd returns the index in sums of the hash with that algorithm, and adds the hash if there is none. A new hash
+// must be added before the first write.
+func (d *digester) findOrAdd(a *algorithm) int {
 	if d.sums == nil {
 		d.sums = d.array[:0] // saves an allocation
 	}
@@ -55,9 +55,9 @@ func (d *digester) add(a *algorithm) int {
 	return len(d.sums) - 1
 }
 
-// start gives each slow hash a lane: a goroutine that hashes the pieces from a channel while the body is being stored.
-// A hash continues from the bytes that it has got so far.
-func (d *digester) start() {
+// startLanes gives each slow hash a lane: a goroutine that hashes the pieces from a channel while the body is being
+// stored. A hash continues from the bytes that it has got so far.
+func (d *digester) startLanes() {
 	for i := range d.sums {
 		s := &d.sums[i]
 		if !s.alg.slow {
@@ -75,9 +75,9 @@ func (d *digester) start() {
 	}
 }
 
-// write adds p to all hashes: to the fast ones at once, and to the slow ones through their goroutines, the lanes. The
-// lanes read p after write has returned. hold keeps p unchanged for them until release is called; without hold, they
-// get a copy. write blocks if the lanes are too slow.
+// write adds p to all hashes. It computes the fast hashes itself. Each slow hash has a goroutine, called a lane, which
+// may read p after write has returned. So p is either pinned with hold or, if hold is nil, copied. write blocks if the
+// lanes fall behind.
 func (d *digester) write(p []byte, hold func() (release func())) {
 	for i := range d.sums {
 		if s := &d.sums[i]; !s.inLane {
@@ -88,10 +88,10 @@ func (d *digester) write(p []byte, hold func() (release func())) {
 		return
 	}
 	if hold == nil {
-		d.copy(p)
+		d.bufferForLanes(p)
 		return
 	}
-	d.sendCopy() // bytes that were collected earlier must be hashed first
+	d.flushBuffer() // bytes that were collected earlier must be hashed first
 	d.send(p, hold)
 }
 
@@ -101,57 +101,57 @@ func (d *digester) send(p []byte, hold func() func()) {
 	}
 }
 
-// copy passes p to the hashing goroutines as a copy, because the caller will reuse p. It collects copySize bytes before
-// it sends them, so that the goroutines do not wake up for a few bytes.
-func (d *digester) copy(p []byte) {
+// bufferForLanes passes p to the hashing goroutines as a copy, because the caller will reuse p. It collects copySize
+// bytes before it sends them, so that the goroutines do not wake up for a few bytes.
+func (d *digester) bufferForLanes(p []byte) {
 	for len(p) > 0 {
-		if d.copied == nil {
-			d.copied = copies.Get().(*copied)
-			d.copied.hold() // keeps the buffer out of the pool until sendCopy has passed it on
+		if d.buffer == nil {
+			d.buffer = laneBuffers.Get().(*laneBuffer)
+			d.buffer.hold() // keeps the buffer out of the pool until flushBuffer has passed it on
 		}
-		c := d.copied
+		c := d.buffer
 		n := min(len(p), copySize-len(c.bytes))
 		c.bytes = append(c.bytes, p[:n]...)
 		p = p[n:]
 		if len(c.bytes) == copySize {
-			d.sendCopy()
+			d.flushBuffer()
 		}
 	}
 }
 
-// sendCopy passes the bytes that copy has collected to the lanes.
-func (d *digester) sendCopy() {
-	if c := d.copied; c != nil {
-		d.copied = nil
+// flushBuffer passes the bytes that bufferForLanes has collected to the lanes.
+func (d *digester) flushBuffer() {
+	if c := d.buffer; c != nil {
+		d.buffer = nil
 		d.send(c.bytes, c.hold)
 		c.release()
 	}
 }
 
-// copied is a copy of some bytes of the body. Its memory is reused after the last holder has
+// laneBuffer is a copy of some bytes of the body. Its memory is reused after the last holder has
 // released it.
-type copied struct {
+type laneBuffer struct {
 	bytes []byte
 	holds atomic.Int32
 }
 
-var copies = sync.Pool{New: func() any { return &copied{bytes: make([]byte, 0, copySize)} }}
+var laneBuffers = sync.Pool{New: func() any { return &laneBuffer{bytes: make([]byte, 0, copySize)} }}
 
-func (c *copied) hold() (release func()) {
+func (c *laneBuffer) hold() (release func()) {
 	c.holds.Add(1)
 	return c.release
 }
 
-func (c *copied) release() {
+func (c *laneBuffer) release() {
 	if c.holds.Add(-1) == 0 {
 		c.bytes = c.bytes[:0]
-		copies.Put(c)
+		laneBuffers.Put(c)
 	}
 }
 
 // finish waits until everything has been hashed, and ends the lanes.
 func (d *digester) finish() {
-	d.sendCopy()
+	d.flushBuffer()
 	for _, lane := range d.lanes {
 		close(lane)
 	}

@@ -15,16 +15,16 @@ import (
 
 // claims holds the properties of the body that the headers specify.
 type claims struct {
-	size       int64 // of the object; -1 if unknown
-	md5        []byte
-	sha256     []byte
-	algorithm  *algorithm // of the x-amz-checksum-* header or trailer, or to be computed
-	checksum   []byte     // from the header
-	chunked    bool       // aws-chunked
-	signed     bool       // its chunks carry signatures
-	asymmetric bool       // of SigV4A
-	trailing   bool       // a trailer may follow
-	trailer    *algorithm // announced in x-amz-trailer
+	size             int64 // of the object; -1 if unknown
+	md5              []byte
+	sha256           []byte
+	algorithm        *algorithm // of the x-amz-checksum-* header or trailer, or to be computed
+	checksum         []byte     // from the header
+	chunked          bool       // aws-chunked
+	signed           bool       // its chunks carry signatures
+	asymmetric       bool       // of SigV4A
+	allowsTrailer    bool       // a trailer may follow
+	trailerAlgorithm *algorithm // announced in x-amz-trailer
 }
 
 // Values of x-amz-content-sha256 that are not a hash.
@@ -36,8 +36,8 @@ const (
 	trailerSuffix     = "-TRAILER"
 )
 
-// readClaims reads the headers of r. The errors for invalid ones are AWS's. With objectChecksums, the
-// x-amz-checksum-* headers are not about the body.
+// readClaims reads what the headers of r claim about the body: its size, encoding and digests. objectChecksums is for
+// CompleteMultipartUpload, whose x-amz-checksum-* headers describe the object and are ignored here.
 func readClaims(r *http.Request, objectChecksums bool) (claims, error) {
 	c := claims{size: r.ContentLength}
 	steps := []func(*claims, *http.Request) error{
@@ -71,13 +71,13 @@ func (c *claims) readSHA256(r *http.Request) error {
 		return nil
 	case v == streamingUnsigned:
 		c.chunked = true
-		c.trailing = true
+		c.allowsTrailer = true
 		return nil
 	case mode == streamingHMAC, mode == streamingECDSA:
 		c.chunked = true
 		c.signed = true
 		c.asymmetric = mode == streamingECDSA
-		c.trailing = hasTrailer
+		c.allowsTrailer = hasTrailer
 		return nil
 	}
 	var err error
@@ -166,19 +166,19 @@ func multipleChecksums() error {
 		"Expecting a single x-amz-checksum- header. Multiple checksum Types are not allowed.")
 }
 
-// readTrailer reads which checksum follows the body.
+// readTrailer reads the header x-amz-trailer. It names a checksum that the client will send after the body.
 func (c *claims) readTrailer(r *http.Request) error {
 	v := r.Header.Get("X-Amz-Trailer")
 	if v == "" {
 		return nil
 	}
 	a := byHeader(strings.TrimSpace(v))
-	// c.trailing means that x-amz-content-sha256 has announced a body with a trailer.
-	if a == nil || !c.trailing {
+	// A trailer is only allowed if x-amz-content-sha256 has announced it too.
+	if a == nil || !c.allowsTrailer {
 		return s3err.InvalidRequest.With("The value specified in the x-amz-trailer header is not supported")
 	}
 	c.algorithm = a
-	c.trailer = a
+	c.trailerAlgorithm = a
 	return nil
 }
 

@@ -63,15 +63,15 @@ type Body struct {
 	src    io.Reader
 	chunks *chunkReader // src, if the body is aws-chunked
 	claims claims
-	// internal means that src is not a client, so its errors are not the client's fault.
-	internal bool
-	maxSize  int64
-	minSize  int64
-	confirm  func() error
+	// fromStore means that src is not a client, so its errors are not the client's fault.
+	fromStore bool
+	maxSize   int64
+	minSize   int64
+	confirm   func() error
 
 	digests                              digester
 	md5Index, sha256Index, checksumIndex int        // indexes in digests; -1: not computed
-	added                                *algorithm // computed in addition to the client's; nil: none
+	extraAlgorithm                       *algorithm // computed in addition to the client's; nil: none
 
 	size     int64 // read so far
 	err      error // sticky
@@ -103,15 +103,15 @@ func Open(r *http.Request, o Options) (*Body, error) {
 	b.confirm = o.Confirm
 	clientSendsOther := wanted != nil && wanted != c.algorithm
 	if o.Always && clientSendsOther {
-		b.added = wanted
-		b.digests.add(wanted)
+		b.extraAlgorithm = wanted
+		b.digests.findOrAdd(wanted)
 	}
 	if c.chunked {
-		v := o.Verifier
-		if !c.signed {
-			v = nil
+		verifier := o.Verifier
+		if !c.signed { // the chunks have no signatures to verify
+			verifier = nil
 		}
-		b.chunks = newChunkReader(r.Body, &b.claims, v)
+		b.chunks = newChunkReader(r.Body, &b.claims, verifier)
 		b.src = b.chunks
 	}
 	return b, nil
@@ -122,7 +122,7 @@ func Open(r *http.Request, o Options) (*Body, error) {
 // from a client, as in UploadPartCopy. It returns errors of r unchanged.
 func Digest(r io.Reader, size int64, algorithm string) *Body {
 	b := newBody(r, claims{size: size, algorithm: byName(algorithm)}, math.MaxInt64)
-	b.internal = true
+	b.fromStore = true
 	return b
 }
 
@@ -130,15 +130,15 @@ func Digest(r io.Reader, size int64, algorithm string) *Body {
 func newBody(src io.Reader, c claims, maxSize int64) *Body {
 	// The indexes are positions in b.digests; -1 means that the hash is not computed.
 	b := &Body{src: src, claims: c, maxSize: maxSize, sha256Index: -1, checksumIndex: -1}
-	b.md5Index = b.digests.add(md5sum)
+	b.md5Index = b.digests.findOrAdd(md5sum)
 	if c.algorithm != nil {
-		b.checksumIndex = b.digests.add(c.algorithm)
+		b.checksumIndex = b.digests.findOrAdd(c.algorithm)
 	}
 	if c.sha256 != nil {
-		b.sha256Index = b.digests.add(contentSHA256)
+		b.sha256Index = b.digests.findOrAdd(contentSHA256)
 	}
-	if c.size > promoteAt {
-		b.digests.start() // a large body is hashed in other goroutines
+	if c.size > largeBodySize {
+		b.digests.startLanes() // a large body is hashed in other goroutines
 	}
 	return b
 }
@@ -167,10 +167,11 @@ func (b *Body) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// ReadShared is like Read, but does not wait for the hashes of a large body. So io.EOF only means that the body is
-// complete, and the caller must call Digests to learn whether it is valid, before the bytes become visible. If hold is
-// not nil, other goroutines hash p without a copy. hold is called for each of them, and p must not change until each
-// release has been called.
+// ReadShared is like Read, but does not wait for the goroutines that hash a large body. So io.EOF does not mean that
+// the body is valid. The caller must check that with Digests before it makes the bytes visible.
+//
+// With hold, those goroutines read p itself instead of a copy. hold pins p: the caller must not change p until release
+// has been called for each call of hold.
 func (b *Body) ReadShared(p []byte, hold func() (release func())) (int, error) {
 	if b.err != nil {
 		return 0, b.err
@@ -189,11 +190,11 @@ func (b *Body) ReadShared(p []byte, hold func() (release func())) (int, error) {
 	case b.size > b.maxSize:
 		b.err = tooLarge(b.size, b.maxSize)
 	case err == io.EOF:
-		b.err = b.complete() // io.EOF if the size is right
+		b.err = b.checkFinalSize() // io.EOF if the size is right
 		if b.err == io.EOF && b.digests.lanes == nil {
 			b.verify() // small bodies are hashed already
 		}
-	case err != nil && b.internal: // the bytes come from the store, so the client is not to blame
+	case err != nil && b.fromStore: // the bytes come from the store, so the client is not to blame
 		b.err = err
 	case err != nil:
 		b.err = readError(err)
@@ -219,16 +220,16 @@ func (b *Body) fillPiece(p []byte, n int) (int, error) {
 
 // hashBytes counts and hashes bytes of the object. A body of unknown size gets its lanes here, once it proves large.
 func (b *Body) hashBytes(p []byte, hold func() func()) {
-	becomesLarge := b.size <= promoteAt && b.size+int64(len(p)) > promoteAt
+	becomesLarge := b.size <= largeBodySize && b.size+int64(len(p)) > largeBodySize
 	if becomesLarge && b.digests.lanes == nil {
-		b.digests.start()
+		b.digests.startLanes()
 	}
 	b.size += int64(len(p))
 	b.digests.write(p, hold)
 }
 
-// complete returns io.EOF if the size is right, otherwise an error.
-func (b *Body) complete() error {
+// checkFinalSize returns io.EOF if the size is right, otherwise an error.
+func (b *Body) checkFinalSize() error {
 	if b.claims.size >= 0 && b.size != b.claims.size {
 		return lengthMismatch(b.claims.size, b.size)
 	}

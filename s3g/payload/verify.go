@@ -9,8 +9,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// verify compares a complete body with the announced digests, once. err stays io.EOF if they
-// match.
+// verify compares a completely read body with the digests that the client has sent. If they match, it fills in
+// b.result. Otherwise it replaces io.EOF in b.err with the mismatch. Further calls do nothing.
 func (b *Body) verify() {
 	if b.verified {
 		return
@@ -27,9 +27,9 @@ func (b *Body) verify() {
 	b.result.Size = b.size
 	b.result.MD5 = hex.EncodeToString(b.sum(b.md5Index))
 	// The result has the client's checksum first, and then the one that was computed in addition, if any.
-	for _, a := range [...]*algorithm{b.claims.algorithm, b.added} {
+	for _, a := range [...]*algorithm{b.claims.algorithm, b.extraAlgorithm} {
 		if a != nil {
-			index := b.digests.add(a) // finds the hash that was added before
+			index := b.digests.findOrAdd(a)
 			sum := base64.StdEncoding.EncodeToString(b.sum(index))
 			b.result.Checksums = append(b.result.Checksums, Checksum{Algorithm: a.name, Value: sum})
 		}
@@ -74,7 +74,7 @@ func (b *Body) checkMD5() error {
 // checkChecksum checks the checksum in the header or the trailer.
 func (b *Body) checkChecksum() error {
 	want := b.claims.checksum
-	if t := b.claims.trailer; t != nil {
+	if t := b.claims.trailerAlgorithm; t != nil {
 		if want = t.decode(b.chunks.trailer()); want == nil {
 			return s3err.InvalidRequest.Withf("Value for %s trailing header is invalid.", strings.ToLower(t.header))
 		}

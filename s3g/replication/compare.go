@@ -90,9 +90,9 @@ func (v *version) sameMetadata(remote s3client.Version) bool {
 	})
 }
 
-// compareContent is for an object at the target that may be newer than our version. It reads both, and returns errNewer
-// unless their content and metadata are equal. ETags cannot decide this, because a copy has a different ETag if it is
-// encrypted or split into different parts.
+// compareContent returns nil if the target's object equals our version in content and metadata. Otherwise it returns
+// errNewer, because callers use it for objects that may be newer than ours. It downloads and hashes both. ETags cannot
+// decide this, because they also differ with encryption or with other part sizes.
 func (v *version) compareContent(ctx context.Context, remote s3client.Version) error {
 	if !v.sameSizeAndEncryption(remote) || !v.sameMetadata(remote) {
 		// If the target has renamed metadata, that is the more helpful error.

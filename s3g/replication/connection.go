@@ -72,9 +72,9 @@ func (s *sender) report() client.JobReport {
 	return client.JobReport{Error: o.reason, Complete: o.since}
 }
 
-// follow stores the latest state of a target, and connects on the first call. It returns
+// updateTarget stores the latest state of a target, and connects on the first call. It returns
 // errTargetChanged if the target was removed, enabled or disabled, or has a new address.
-func (s *sender) follow(t *client.Target) error {
+func (s *sender) updateTarget(t *client.Target) error {
 	if t.ID == 0 { // the target was removed
 		return errTargetChanged
 	}

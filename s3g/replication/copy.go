@@ -64,7 +64,7 @@ func (v *version) copy(ctx context.Context) error {
 		return v.copyInAcceptedParts(ctx, parts)
 	}
 	return v.read(ctx, 0, v.Size, func(content io.Reader) error {
-		body := s3client.Body{Reader: content, Size: v.Size, MD5: v.md5(v.ETag, v.stored.ForeignETag)}
+		body := s3client.Body{Reader: content, Size: v.Size, MD5: v.etagIfMD5(v.ETag, v.stored.ForeignETag)}
 		return v.remote.Put(ctx, v.Version, body, nil)
 	})
 }
@@ -139,8 +139,8 @@ func checksumOf(p client.Part, algorithm string) s3client.Checksum {
 	return s3client.Checksum{}
 }
 
-// md5 returns etag, or "" if the ETag may not be an MD5 sum because it is foreign or because of the encryption.
-func (v *version) md5(etag string, foreign bool) string {
+// etagIfMD5 returns etag, or "" if the ETag may not be an MD5 sum because it is foreign or because of the encryption.
+func (v *version) etagIfMD5(etag string, foreign bool) string {
 	encryptionHidesMD5 := v.stored.Encryption != nil && v.stored.Encryption.Kind != sse.KindS3
 	if foreign || encryptionHidesMD5 {
 		return ""
@@ -159,9 +159,10 @@ func (v *version) copyParts(ctx context.Context, parts []client.Part) error {
 		offsets[i+1] = offsets[i] + part.Size
 	}
 	send := func(ctx context.Context, i int, put func(s3client.Body) error) error {
-		return v.read(ctx, offsets[i], parts[i].Size, func(content io.Reader) error {
-			return put(s3client.Body{Reader: content, Size: parts[i].Size,
-				MD5: v.md5(parts[i].ETag, parts[i].ForeignETag), Checksum: checksumOf(parts[i], v.Checksum.Algorithm)})
+		part := parts[i]
+		return v.read(ctx, offsets[i], part.Size, func(content io.Reader) error {
+			return put(s3client.Body{Reader: content, Size: part.Size,
+				MD5: v.etagIfMD5(part.ETag, part.ForeignETag), Checksum: checksumOf(part, v.Checksum.Algorithm)})
 		})
 	}
 	if err = upload.PutParts(ctx, len(parts), partsAtOnce, send); err == nil {

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	maxRequests = 128  // connections to one target
-	maxHeld     = 5000 // changes in memory, after which no more are fetched
-	page        = 1000 // changes in one request to om
+	maxRequests   = 128  // connections to one target
+	maxInProgress = 5000 // changes in memory, after which no more are fetched
+	page          = 1000 // changes in one request to om
 
 	busyPause  = 100 * time.Millisecond // between two questions to om
 	idlePause  = 500 * time.Millisecond
@@ -53,8 +53,8 @@ func (k *keyChanges) add(row client.Unsent) {
 
 // cursor is how far the waiting or the failed changes have been fetched.
 type cursor struct {
-	after []byte
-	held  int // fetched, and not yet reported as finished
+	after      []byte
+	inProgress int // fetched, and not yet reported as finished
 }
 
 // errTargetChanged stops a queue. The next queue uses the new address, or drops the changes.
@@ -82,7 +82,7 @@ func (q *queue) run(ctx context.Context) error {
 			pause = idlePause
 		case more:
 			pause = 0
-		case q.waiting.held+q.failed.held > 0: // changes are being sent
+		case q.waiting.inProgress+q.failed.inProgress > 0: // changes are being sent
 			lastWork = time.Now()
 		case time.Since(lastWork) > retryEvery:
 			pause = idlePause
@@ -93,21 +93,22 @@ func (q *queue) run(ctx context.Context) error {
 	}
 }
 
-// step reports results and fetches changes. It returns true if there is more to do at once.
+// step is one round of the exchange with om. It reports the results of sent changes, fetches new changes, and retries
+// failed ones. It returns true if the next round should follow at once.
 func (q *queue) step(ctx context.Context) (more bool, err error) {
 	t := q.target.Load()
-	// held counts the changes that this gateway has fetched and not finished; t.Waiting, all that wait in om.
-	hasCapacity := q.waiting.held < maxHeld
-	smallBacklog := hasCapacity && t.Waiting < maxHeld
-	scan := t.Scanning && smallBacklog // each step of the scan adds to the backlog
-	if more, err = q.finish(ctx, scan); err != nil {
+	// q.waiting counts the changes in this gateway, and t.Waiting all that wait in om.
+	hasCapacity := q.waiting.inProgress < maxInProgress
+	smallBacklog := hasCapacity && t.Waiting < maxInProgress
+	scan := t.Scanning && smallBacklog // the scan of existing objects adds to the backlog
+	if more, err = q.reportResults(ctx, scan); err != nil {
 		return false, err
 	}
 	fetched, err := q.fetchWaiting(ctx, hasCapacity)
 	if err != nil {
 		return false, err
 	}
-	retried, err := q.retry(ctx)
+	retried, err := q.retryFailed(ctx)
 	moreToFinish := more || scan
 	moreToFetch := fetched == page || retried == page // a full page may not be the last
 	return moreToFinish || moreToFetch, err
@@ -124,7 +125,7 @@ func (q *queue) fetchWaiting(ctx context.Context, hasCapacity bool) (int, error)
 	if err != nil {
 		return 0, err
 	}
-	caughtUp := n == 0 && q.waiting.held == 0
+	caughtUp := n == 0 && q.waiting.inProgress == 0
 	if caughtUp && q.target.Load().Waiting > 0 {
 		// om has waiting changes, but none after the cursor. So om has gone back to an older state, and the fetching
 		// starts from the beginning.
@@ -133,9 +134,9 @@ func (q *queue) fetchWaiting(ctx context.Context, hasCapacity bool) (int, error)
 	return n, nil
 }
 
-// retry fetches the failed changes again, a page at a time, so that they do not hold up the others. It returns their
-// number.
-func (q *queue) retry(ctx context.Context) (n int, err error) {
+// retryFailed fetches the failed changes again, a page at a time, so that they do not hold up the others. It returns
+// their number.
+func (q *queue) retryFailed(ctx context.Context) (n int, err error) {
 	t := q.target.Load()
 	// While nothing has failed, the timer restarts, so that a new failure waits a whole interval for its retry.
 	if t.Failed == 0 {
@@ -144,7 +145,7 @@ func (q *queue) retry(ctx context.Context) (n int, err error) {
 	}
 	// A disabled target need not wait, because its changes are only dropped, and not sent.
 	tooEarly := t.Enabled && time.Now().Before(q.nextRetry)
-	if q.failed.held > 0 || tooEarly { // held: the previous page is still being sent
+	if q.failed.inProgress > 0 || tooEarly { // the previous page must be finished first
 		return 0, nil
 	}
 	n, err = q.fetch(ctx, &q.failed, q.failed.after)
@@ -163,8 +164,8 @@ func (q *queue) fetch(ctx context.Context, from *cursor, after []byte) (int, err
 	if err != nil {
 		return 0, err
 	}
-	isFirst := q.remote == nil // follow connects on its first call
-	if err := q.follow(&t); err != nil {
+	isFirst := q.remote == nil // updateTarget connects on its first call
+	if err := q.updateTarget(&t); err != nil {
 		return 0, err
 	}
 	if isFirst && t.Enabled {
@@ -174,7 +175,7 @@ func (q *queue) fetch(ctx context.Context, from *cursor, after []byte) (int, err
 	defer q.mu.Unlock()
 	for _, row := range rows {
 		from.after = row.Position
-		from.held++
+		from.inProgress++
 		// Each key has one goroutine, so that its changes are sent in order.
 		if _, started := q.byKey[row.Key]; !started {
 			q.byKey[row.Key] = &keyChanges{byVersion: map[string][]client.Unsent{}}
@@ -257,9 +258,9 @@ func (q *queue) record(rows []client.Unsent, sent int64, err error) (more bool) 
 	return more
 }
 
-// finish reports a page of results to om. If scan is set, it calls om even without results, because each call advances
-// the scan of existing objects. more means that another full page of results is ready.
-func (q *queue) finish(ctx context.Context, scan bool) (more bool, err error) {
+// reportResults reports a page of results to om. If scan is set, it calls om even without results, because each call
+// advances the scan of existing objects. more means that another full page of results is ready.
+func (q *queue) reportResults(ctx context.Context, scan bool) (more bool, err error) {
 	q.mu.Lock()
 	results := q.results[:min(len(q.results), page)]
 	q.mu.Unlock()
@@ -271,10 +272,9 @@ func (q *queue) finish(ctx context.Context, scan bool) (more bool, err error) {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	// Each change came from the list of waiting or of failed changes. held counts what has been fetched from that list
-	// and not reported yet.
+	// Each change was fetched from the list of waiting or of failed changes, and is counted there.
 	for _, from := range q.origins[:len(results)] {
-		from.held--
+		from.inProgress--
 	}
 	q.results = q.results[len(results):]
 	q.origins = q.origins[len(results):]

@@ -26,7 +26,7 @@ func TestEveryChangeOfTheTargetEndsItsConnection(t *testing.T) {
 		s := newScene().connect(t)
 		target := *s.target.Load()
 		change(&target)
-		if err := s.follow(&target); !errors.Is(err, errTargetChanged) {
+		if err := s.updateTarget(&target); !errors.Is(err, errTargetChanged) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -34,7 +34,7 @@ func (s *Service) Register(ctx context.Context, store Store, ref client.BucketRe
 	if err != nil {
 		return client.Target{}, err
 	}
-	if err := s.test(ctx, source, &a); err != nil {
+	if err := s.testTarget(ctx, source, &a); err != nil {
 		return client.Target{}, unusable(a, describe(err))
 	}
 	return store.SetTarget(ctx, ref, id, a)
@@ -87,7 +87,7 @@ func (s *Service) answerTests(ctx context.Context) {
 func (s *Service) answer(ctx context.Context, t client.TargetTest) {
 	source, err := s.Store.GetBucket(ctx, t.Source, anyOwner)
 	if err == nil {
-		err = s.test(ctx, source, &t.Address)
+		err = s.testTarget(ctx, source, &t.Address)
 	}
 	if ctx.Err() != nil { // the failure is not that of the target
 		return
@@ -97,8 +97,8 @@ func (s *Service) answer(ctx context.Context, t client.TargetTest) {
 	_, _ = s.Store.RelayTargetTest(ctx, t) // after an error, the test stays pending and is repeated
 }
 
-// test connects to a target as the sender would, and completes its address.
-func (s *Service) test(ctx context.Context, source client.Bucket, a *client.TargetAddress) error {
+// testTarget connects to a target as the sender would, and completes its address.
+func (s *Service) testTarget(ctx context.Context, source client.Bucket, a *client.TargetAddress) error {
 	c, err := connect(*a, s.Authorities, s.Transport)
 	if err != nil {
 		return err
@@ -169,8 +169,8 @@ func checkProtections(ctx context.Context, c *s3client.Client, source client.Buc
 	return nil
 }
 
-// examine fills in the region of an address, and whether the target receives versions. It begins and
-// aborts an upload to verify that the access key may write.
+// examine verifies that the access key of a target may write, list and read. It also fills in a.Region and a.Versions,
+// which says whether the target receives versions.
 func examine(ctx context.Context, store Store, c *s3client.Client, source client.Bucket,
 	a *client.TargetAddress) (err error) {
 	if a.Region == "" {

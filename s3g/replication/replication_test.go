@@ -52,7 +52,7 @@ func TestBothSitesEndEqual(t *testing.T) {
 			l.set(func() { l.plain = c.plain })
 			from.write("old/", c.source)
 			if target := from.replicateTo(l.url); target.Versions != versions {
-				t.Fatalf("the target %s", replication.Gets(target))
+				t.Fatalf("the target %s", replication.DescribeScope(target))
 			}
 			l.set(func() { l.lost = map[string]bool{} })
 			from.write("new/", c.source)

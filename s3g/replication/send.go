@@ -184,11 +184,11 @@ func (v *version) sendContent(ctx context.Context) (sent int64, err error) {
 // repairCopy reads a copy, and sends the version again if the target has lost the content. An object with another ETag
 // is never replaced, because it may have other content that is unreadable only for the moment.
 func (v *version) repairCopy(ctx context.Context, remote s3client.Version) (sent int64, _ error) {
-	parts, err := v.knownSums(ctx)
+	parts, err := v.partsWithMD5(ctx)
 	if err != nil {
 		return 0, err
 	}
-	damage := v.readCopy(ctx, v.remote, remote, parts)
+	damage := v.downloadAndCheckCopy(ctx, v.remote, remote, parts)
 	if !errors.Is(damage, errDamaged) {
 		return 0, damage // nil for an intact copy
 	}
@@ -199,7 +199,7 @@ func (v *version) repairCopy(ctx context.Context, remote s3client.Version) (sent
 		return 0, fmt.Errorf("%w, and it was not replaced: %s", damage, s3client.Describe(err))
 	}
 	// The copy is read once more, because the target may have answered with success and kept the damaged version.
-	return v.Size, v.readCopy(ctx, v.remote, remote, parts)
+	return v.Size, v.downloadAndCheckCopy(ctx, v.remote, remote, parts)
 }
 
 // addMarker adds the delete marker unless the target has it. MinIO removes a marker that it gets a second time.

@@ -156,7 +156,7 @@ func (s *scene) connectThrough(t *testing.T, store storage.Store, link http.Roun
 	to := &sender{Service: &Service{Store: store, Transport: link,
 		Encryption: encryption.New(encryption.MasterKeys{}, store, nil)}}
 	to.lease, s.endLease = context.WithCancel(t.Context())
-	if err := errors.Join(err, to.follow(&target)); err != nil {
+	if err := errors.Join(err, to.updateTarget(&target)); err != nil {
 		t.Fatal(err)
 	}
 	return to

@@ -87,7 +87,8 @@ func Remove(ctx context.Context, store Store, t client.Target) error {
 	return store.RemoveTarget(ctx, t.Source, t.ID)
 }
 
-// readRules returns the rules of a bucket, if it has any. They name their targets in MinIO's form.
+// readRules returns the replication rules of a bucket, if it has any. It converts the ARNs of their targets to MinIO's
+// format, which is unique.
 func readRules(ctx context.Context, store Store, ref client.BucketRef) (c Configuration, _ error) {
 	doc, err := store.GetBucketDocument(ctx, ref, client.DocumentReplication, anyOwner)
 	if err == nil {
@@ -165,11 +166,11 @@ func Summary(t client.Target) string {
 	if t.Trouble != "" {
 		state += "; " + t.Trouble
 	}
-	return Gets(t) + "; " + state
+	return DescribeScope(t) + "; " + state
 }
 
-// Gets describes whether a target receives all versions or only current objects.
-func Gets(t client.Target) string {
+// DescribeScope describes whether a target receives all versions or only current objects.
+func DescribeScope(t client.Target) string {
 	if t.Versions {
 		return "gets all versions"
 	}
@@ -207,8 +208,8 @@ func Backlog(ctx context.Context, store Store, t client.Target, waiting bool) it
 	}
 }
 
-// CheckSender fails if the gateway keeps reporting that it can send nothing to a target. It leaves the gateway the time
-// to notice that an outage has ended.
+// CheckSender returns an error if the gateway cannot send to a target. The gateway's report in t.Trouble may be about
+// an outage that has just ended. So CheckSender polls until the report goes away, or two probes have had their time.
 func CheckSender(ctx context.Context, store Store, t client.Target) error {
 	for began := time.Now(); ; {
 		all, err := store.ListTargets(ctx, t.Source)

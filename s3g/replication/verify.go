@@ -74,7 +74,7 @@ func (v *verifier) walkSource(ctx context.Context) error {
 		for _, o := range list.Versions {
 			isCurrentObject := o.Latest && !o.DeleteMarker
 			if v.target.Versions || isCurrentObject {
-				v.start(ctx, v.checkCopy, o.Key, o.VersionID)
+				v.startCheck(ctx, v.checkCopy, o.Key, o.VersionID)
 			}
 		}
 		if err != nil || !list.Truncated {
@@ -97,14 +97,15 @@ func (v *verifier) walkTarget(ctx context.Context) error {
 		asCurrent := !v.target.Versions // a target without versions has only current objects
 		// Deletions by lifecycle rules are not replicated, so the target may keep a version that has expired here.
 		if !v.mayHaveExpired(listed, asCurrent) {
-			v.start(ctx, v.checkSurplus, o.Key, o.VersionID)
+			v.startCheck(ctx, v.checkSurplus, o.Key, o.VersionID)
 		}
 	}
 	return ctx.Err() // minio-go ends a canceled listing without an error
 }
 
-// start repeats the check of a version in the background, until it succeeds or the patience ends.
-func (v *verifier) start(ctx context.Context, check func(context.Context, client.KeyRef) error, key, id string) {
+// startCheck checks a version in the background. A failed check is repeated for the time v.patience, because clients
+// may be writing meanwhile.
+func (v *verifier) startCheck(ctx context.Context, check func(context.Context, client.KeyRef) error, key, id string) {
 	ref := client.KeyRef{BucketRef: v.target.Source, Key: key}
 	if v.target.Versions {
 		ref.VersionID = cmp.Or(id, "null")
@@ -113,7 +114,7 @@ func (v *verifier) start(ctx context.Context, check func(context.Context, client
 		for began := time.Now(); ; {
 			err := check(ctx, ref)
 			// A version that has changed since Verify began may rightly differ at the target.
-			if err == nil || v.changedSince(ctx, ref) {
+			if err == nil || v.changedDuringVerify(ctx, ref) {
 				return nil
 			}
 			if time.Since(began) >= v.patience || !ticks.Sleep(ctx, 250*time.Millisecond) {
@@ -123,9 +124,10 @@ func (v *verifier) start(ctx context.Context, check func(context.Context, client
 	})
 }
 
-// changedSince reports whether a change of a version is known to wait for the target. None waited when Verify began.
-// The replication status of the version cannot tell, because it stands for all targets.
-func (v *verifier) changedSince(ctx context.Context, ref client.KeyRef) bool {
+// changedDuringVerify reports whether a version has changed since Verify began. It searches om's list of unsent
+// changes, which was empty then. The version's replication status cannot be used, because it does not tell the targets
+// apart.
+func (v *verifier) changedDuringVerify(ctx context.Context, ref client.KeyRef) bool {
 	const wantFailed = false // the list of waiting changes
 	for after := []byte(nil); ; {
 		_, changes, err := v.source.ListUnsent(ctx, &v.target, wantFailed, after)

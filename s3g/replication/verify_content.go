@@ -31,7 +31,7 @@ func (v *verifier) checkContent(ctx context.Context, ours *version, remote s3cli
 	if !ours.sameSizeAndEncryption(remote) || !sameIDOrMetadata {
 		return ours.difference(remote)
 	}
-	parts, err := ours.knownSums(ctx)
+	parts, err := ours.partsWithMD5(ctx)
 	if err != nil {
 		return err
 	}
@@ -41,16 +41,16 @@ func (v *verifier) checkContent(ctx context.Context, ours *version, remote s3cli
 			return err
 		}
 	}
-	err = ours.readCopy(ctx, v.remote, remote, parts)
+	err = ours.downloadAndCheckCopy(ctx, v.remote, remote, parts)
 	if errors.Is(err, errDamaged) {
 		return fmt.Errorf(`%w; "ozone replicate resync" tries to replace it`, err)
 	}
 	return err
 }
 
-// readCopy reads all of an object at the target, and compares each part with the MD5 sum in its ETag, if it has one.
-// The error is errDamaged if the target cannot deliver the bytes that it claims to have.
-func (v *version) readCopy(ctx context.Context, target *s3client.Client, remote s3client.Version,
+// downloadAndCheckCopy reads all of an object at the target, and compares each part with the MD5 sum in its ETag, if it
+// has one. The error is errDamaged if the target cannot deliver the bytes that it claims to have.
+func (v *version) downloadAndCheckCopy(ctx context.Context, target *s3client.Client, remote s3client.Version,
 	parts []client.Part) error {
 	if v.Size == 0 {
 		return nil
@@ -91,8 +91,9 @@ func reportsDamage(err error) bool {
 	return e.StatusCode == http.StatusInternalServerError
 }
 
-// knownSums returns the parts of a version, at least one. Each ETag is the MD5 sum of the part, or "" if it is unknown.
-func (v *version) knownSums(ctx context.Context) ([]client.Part, error) {
+// partsWithMD5 returns the parts of a version, with the MD5 sum of each as its ETag. The ETag is "" if the sum is
+// unknown. A version without parts is returned as one part.
+func (v *version) partsWithMD5(ctx context.Context) ([]client.Part, error) {
 	parts, err := v.stored.Parts.All(ctx)
 	if err != nil {
 		return nil, err
@@ -101,8 +102,8 @@ func (v *version) knownSums(ctx context.Context) ([]client.Part, error) {
 		parts = []client.Part{{Size: v.Size, ETag: v.ETag, ForeignETag: v.stored.ForeignETag}}
 	}
 	for i, part := range parts {
-		// v.md5 returns "" for the ETags of imported or encrypted content that may not be MD5 sums.
-		if len(v.md5(part.ETag, part.ForeignETag)) != hex.EncodedLen(md5.Size) {
+		// etagIfMD5 returns "" for the ETags of imported or encrypted content that may not be MD5 sums.
+		if len(v.etagIfMD5(part.ETag, part.ForeignETag)) != hex.EncodedLen(md5.Size) {
 			parts[i].ETag = ""
 		}
 	}

@@ -26,7 +26,7 @@ const (
 	errAttributes   = refusal("the target has other tags or weaker locks: set the right ones here")
 )
 
-// checkCopy returns an error unless the target has a version of the source, or is not meant to have it.
+// checkCopy verifies that the target has a correct copy of the source's version ref: its content, tags and locks.
 func (v *verifier) checkCopy(ctx context.Context, ref client.KeyRef) error {
 	o, found, err := v.atSource(ctx, ref)
 	if err != nil {
@@ -179,10 +179,11 @@ func (v *verifier) unlessExpired(ctx context.Context, remote s3client.Version, c
 	return difference
 }
 
-// mayHaveExpired reports whether a lifecycle rule of the source is due for a version of the target, taken as a current
-// version or as a noncurrent one. The deletions of such rules are not replicated.
+// mayHaveExpired reports whether a lifecycle rule may have deleted the source's original of remote. That would explain
+// why only the target has it, because such deletions are not replicated. current selects the rules for current
+// versions instead of those for noncurrent ones.
 func (v *verifier) mayHaveExpired(remote s3client.Version, current bool) bool {
-	due := func(latest bool) bool {
+	hasExpired := func(latest bool) bool {
 		// The other versions of the key are unknown, so assume what lets this one expire earliest.
 		verdict := expiration.Judge(v.lifecycle, &expiration.Version{Key: remote.Key, Size: uint64(remote.Size),
 			Tags: remote.Tags, TagsUnknown: remote.Tagged && remote.Tags == nil,
@@ -190,10 +191,10 @@ func (v *verifier) mayHaveExpired(remote s3client.Version, current bool) bool {
 			NoncurrentSince: remote.Date, Newer: math.MaxInt32}, expiration.Calendar{})
 		return verdict.Action != expiration.Keep && verdict.Due.Before(time.Now())
 	}
-	if due(current) {
+	if hasExpired(current) {
 		return true
 	}
-	return remote.Marker && due(true) // a delete marker can also expire as the only version of its key
+	return remote.Marker && hasExpired(true) // a delete marker can also expire as the only version of its key
 }
 
 // atSource looks up a version. A delete marker counts as found only if the target gets versions.

@@ -14,9 +14,9 @@ func (r *Request) CallerName() string { return cmp.Or(client.Caller(r.Context())
 // maxUserAgent is how many bytes of the User-Agent header are in events.
 const maxUserAgent = 256
 
-// WithCaller puts the caller and the client into the context of r. In open mode the caller is the access
+// PutCallerInContext puts the caller and the client into the context of r. In open mode the caller is the access
 // key, in secure mode the user who will own what the caller creates.
-func (r *Request) WithCaller() {
+func (r *Request) PutCallerInContext() {
 	agent := r.UserAgent()
 	origin := client.Origin{UserAgent: Text(agent[:min(len(agent), maxUserAgent)])}
 	if r.Client.Addr.IsValid() {

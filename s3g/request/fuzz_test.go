@@ -76,7 +76,7 @@ func FuzzLockHeaders(f *testing.F) {
 		if p.LegalHold != (hold == HoldOn) || (p.Retention == nil) != (mode == "" && until == "") {
 			t.Fatalf("%q %q %q: %+v", mode, until, hold, p)
 		}
-		if p.Retention != nil && (!RetentionMode(p.Retention.Mode) || !p.Retention.Until.After(now)) {
+		if p.Retention != nil && (!IsRetentionMode(p.Retention.Mode) || !p.Retention.Until.After(now)) {
 			t.Fatalf("%q %q: %+v", mode, until, p.Retention)
 		}
 	})

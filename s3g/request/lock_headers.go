@@ -18,8 +18,8 @@ const (
 // LockTime is the format of retention dates.
 const LockTime = "2006-01-02T15:04:05.000Z"
 
-// RetentionMode reports whether s is a retention mode.
-func RetentionMode(s string) bool { return s == governance || s == compliance }
+// IsRetentionMode reports whether s is a retention mode.
+func IsRetentionMode(s string) bool { return s == governance || s == compliance }
 
 // Headers of requests and responses about locks.
 const (
@@ -64,7 +64,7 @@ func headerRetention(mode, until string, now time.Time) (*client.Retention, erro
 	case mode == "" || until == "":
 		return nil, s3err.InvalidArgument.With(
 			"x-amz-object-lock-retain-until-date and x-amz-object-lock-mode must both be supplied")
-	case !RetentionMode(mode):
+	case !IsRetentionMode(mode):
 		return nil, s3err.Argument(strings.ToLower(LockModeHeader), Text(mode), "Unknown wormMode directive.")
 	}
 	t, err := time.Parse(time.RFC3339, until)

@@ -110,8 +110,8 @@ func (r *Request) BeginDownload(n int64) {
 // Endpoint is what clients reach at the address of S3 besides S3 itself, such as the websites of buckets.
 type Endpoint struct {
 	Level Level // of its rows in the route table
-	// Finds reports whether a request is for this endpoint, and sets the bucket and the key.
-	Finds func(r *Request) (bool, error)
+	// Recognises reports whether a request is for this endpoint, and sets the bucket and the key.
+	Recognises func(r *Request) (bool, error)
 	// Document returns the document of an error, and sets its headers. nil: as in S3
 	Document func(h http.Header, e *s3err.Error, resource, requestID string) []byte
 }

@@ -30,7 +30,7 @@ type Upload struct {
 
 // Begin creates the upload of a version.
 func (s *Client) Begin(ctx context.Context, v Version) (*Upload, error) {
-	r := s.dated(v, http.MethodPost, "uploads")
+	r := s.datedRequest(v, http.MethodPost, "uploads")
 	r.Header.Del(api.SourceDateHeader) // MinIO may take an upload with an old date for an abandoned one
 	v.addProperties(r.Header)
 	if sum := v.Checksum; sum.Value != "" {
@@ -61,6 +61,7 @@ func (u *Upload) PutParts(ctx context.Context, count, atOnce int,
 	return g.Wait()
 }
 
+// putPart uploads the part with the number index+1, and records its ETag and checksums for Complete.
 func (u *Upload) putPart(ctx context.Context, index int, body Body) error {
 	r := u.request(http.MethodPut)
 	r.Query.Set("partNumber", strconv.Itoa(index+1))

@@ -52,8 +52,8 @@ func (b Body) addTo(r *Request) {
 	}
 }
 
-// change returns a request that changes a version, or one of its documents, such as "tagging".
-func (s *Client) change(v Version, method, document string) Request {
+// changeRequest returns a request that changes a version, or one of its documents, such as "tagging".
+func (s *Client) changeRequest(v Version, method, document string) Request {
 	r := v.Request(method, document)
 	// The first header, MinIO's, and the second, ours, keep the store from replicating the change any further.
 	if s.Replicates {
@@ -67,9 +67,10 @@ func (s *Client) change(v Version, method, document string) Request {
 	return r
 }
 
-// dated returns a request that adds a version or a delete marker, and asks the store to keep its date and its ETag.
-func (s *Client) dated(v Version, method, document string) Request {
-	r := s.change(v, method, document)
+// datedRequest returns a request that adds a version or a delete marker, and asks the store to keep its date and its
+// ETag.
+func (s *Client) datedRequest(v Version, method, document string) Request {
+	r := s.changeRequest(v, method, document)
 	r.Header.Set(api.ReplicationHeader, "true")
 	r.Header.Set(api.SourceDateHeader, v.Date.UTC().Format(time.RFC3339Nano))
 	if v.ETag != "" {
@@ -104,7 +105,7 @@ func (v Version) addProperties(h http.Header) {
 // Put writes a version with one request, if the conditions are met. A copy that should be encrypted and is not is
 // removed again.
 func (s *Client) Put(ctx context.Context, v Version, body Body, conditions http.Header) error {
-	r := s.dated(v, http.MethodPut, "")
+	r := s.datedRequest(v, http.MethodPut, "")
 	v.addProperties(r.Header)
 	maps.Copy(r.Header, conditions)
 	body.Checksum = v.Checksum
@@ -133,7 +134,7 @@ func (v Version) checkID(given string) error {
 // PutMarker adds a delete marker, and confirms that the store has it. While its versioning is suspended, MinIO answers
 // with success and stores nothing.
 func (s *Client) PutMarker(ctx context.Context, v Version) error {
-	r := s.dated(v, http.MethodDelete, "")
+	r := s.datedRequest(v, http.MethodDelete, "")
 	r.Header.Set(api.SourceMarkerHeader, "true")
 	if _, err := s.Send(ctx, r); err != nil {
 		return err
@@ -148,9 +149,9 @@ func (s *Client) PutMarker(ctx context.Context, v Version) error {
 
 // Remove deletes a version, or the key if v has no id. The headers are conditions or a bypass of the retention.
 func (s *Client) Remove(ctx context.Context, v Version, headers http.Header) error {
-	r := s.change(v, http.MethodDelete, "")
+	r := s.changeRequest(v, http.MethodDelete, "")
 	if v.ID == "" { // the store may add a delete marker, which needs the date
-		r = s.dated(v, http.MethodDelete, "")
+		r = s.datedRequest(v, http.MethodDelete, "")
 	}
 	maps.Copy(r.Header, headers)
 	_, err := s.Send(ctx, r)
@@ -172,17 +173,18 @@ func (s *Client) SetTags(ctx context.Context, v Version, tags map[string]string)
 	for key, value := range tags {
 		doc.TagSet.Tag = append(doc.TagSet.Tag, tag{key, value})
 	}
-	return s.putDocument(ctx, s.change(v, http.MethodPut, "tagging"), doc)
+	return s.putDocument(ctx, s.changeRequest(v, http.MethodPut, "tagging"), doc)
 }
 
 // SetRetention replaces the retention of a version. To shorten one in GOVERNANCE mode, or to change the mode, it
 // needs bypass.
 func (s *Client) SetRetention(ctx context.Context, v Version, to Retention, bypass bool) error {
+	// This local type has the same name as the package's, because encoding/xml names the root element after it.
 	type Retention struct {
 		Mode, RetainUntilDate string `xml:",omitempty"`
 	}
 	doc := Retention{Mode: to.Mode}
-	r := s.change(v, http.MethodPut, "retention")
+	r := s.changeRequest(v, http.MethodPut, "retention")
 	if to.Mode != "" {
 		doc.RetainUntilDate = to.Until.UTC().Format(time.RFC3339Nano)
 	}
@@ -195,7 +197,7 @@ func (s *Client) SetRetention(ctx context.Context, v Version, to Retention, bypa
 // SetLegalHold sets the legal hold of a version to "ON" or "OFF".
 func (s *Client) SetLegalHold(ctx context.Context, v Version, status string) error {
 	type LegalHold struct{ Status string }
-	return s.putDocument(ctx, s.change(v, http.MethodPut, "legal-hold"), LegalHold{status})
+	return s.putDocument(ctx, s.changeRequest(v, http.MethodPut, "legal-hold"), LegalHold{status})
 }
 
 func (s *Client) putDocument(ctx context.Context, r Request, doc any) error {

@@ -30,7 +30,7 @@ const (
 func Unmarshal(body []byte, v any) error {
 	body = bytes.TrimPrefix(body, []byte("\uFEFF")) // .NET sends a byte order mark
 	d := xml.NewTokenDecoder(&guard{
-		d: xml.NewDecoder(bytes.NewReader(body)), body: body, doc: documentSchema(reflect.TypeOf(v)),
+		d: xml.NewDecoder(bytes.NewReader(body)), body: body, rootSchema: documentSchema(reflect.TypeOf(v)),
 		// The budget limits the memory of the decoded structs, in proportion to the size of the document.
 		budget: structsPerByte*len(body) + spareStructs,
 	})
@@ -72,34 +72,35 @@ func (l *List[T]) UnmarshalXML(d *xml.Decoder, start xml.StartElement) error {
 // guard passes on the tokens of an S3 request: the text and the elements that its schema has, in the S3
 // namespace. It drops comments, and fails on everything else.
 type guard struct {
-	d       *xml.Decoder
-	body    []byte // what d reads
-	budget  int    // bytes that further structs may take
-	doc     *schema
-	path    []element // the elements that have started and not ended
-	sawRoot bool      // the root element has started
+	d          *xml.Decoder
+	body       []byte // what d reads
+	budget     int    // bytes that further structs may take
+	rootSchema *schema
+	path       []element // the elements that have started and not ended
+	sawRoot    bool      // the root element has started
 }
 
 type element struct {
 	*schema
-	had       []*schema // its children so far that may occur only once
-	textBytes int
+	seenChildren []*schema // its children so far that may occur only once
+	textBytes    int
 }
 
-// add returns the schema of the next child of e. It refuses a repeated child that would replace the first one.
-func (e *element) add(name string) (*schema, error) {
+// beginChild records that a child element begins in e, and returns the child's schema. It refuses a second child of a
+// kind that may occur only once, because the decoder would silently overwrite the first.
+func (e *element) beginChild(name string) (*schema, error) {
 	s, err := e.child(name)
 	if err != nil {
 		return nil, err
 	}
-	mayRepeat := e.open || !s.once
+	mayRepeat := e.allowsAnything || !s.once
 	if mayRepeat {
 		return s, nil
 	}
-	if slices.Contains(e.had, s) {
+	if slices.Contains(e.seenChildren, s) {
 		return nil, s3err.MalformedXML.Withf("%s: the element %s is repeated.", s3err.MalformedXML.Message, name)
 	}
-	e.had = append(e.had, s)
+	e.seenChildren = append(e.seenChildren, s)
 	return s, nil
 }
 
@@ -113,7 +114,7 @@ func (g *guard) Token() (xml.Token, error) {
 		switch t := t.(type) {
 		case xml.StartElement:
 			next, err := g.start(t)
-			if errors.Is(err, s3err.NotImplemented) && g.isFalse() {
+			if errors.Is(err, s3err.NotImplemented) && g.consumeFalse() {
 				continue // such as <ExcludeFolders>false</ExcludeFolders>, which asks for nothing
 			}
 			return next, err
@@ -149,7 +150,7 @@ func (g *guard) acceptsText() bool {
 		return false
 	}
 	current := &g.path[len(g.path)-1]
-	return current.text || current.open
+	return current.text || current.allowsAnything
 }
 
 // next returns the next token of the body. It counts the attributes first, because the decoder has no limit for them.
@@ -176,8 +177,9 @@ func countAttributes(text []byte) (n int) {
 	}
 }
 
-// isFalse reads the rest of an element, and reports whether it turns a feature off. Such an element can be dropped.
-func (g *guard) isFalse() bool {
+// consumeFalse reads the rest of an element, and reports whether it turns a feature off. Such an element can be
+// dropped.
+func (g *guard) consumeFalse() bool {
 	text, _ := g.next() // an error leaves no text
 	if text, ok := text.(xml.CharData); !ok || string(text) != "false" {
 		return false
@@ -189,12 +191,12 @@ func (g *guard) isFalse() bool {
 
 // start checks a start tag against the schema and the limits, and enters its element.
 func (g *guard) start(t xml.StartElement) (_ xml.Token, err error) {
-	s := g.doc
+	s := g.rootSchema
 	switch n := len(g.path); {
 	case n == maxDepth:
 		err = errors.New("nested too deep")
 	case n > 0: // the parent decides whether it can have this child
-		s, err = g.path[n-1].add(t.Name.Local)
+		s, err = g.path[n-1].beginChild(t.Name.Local)
 	case g.sawRoot:
 		err = errors.New("second root element")
 	}

@@ -31,11 +31,11 @@ const NoEventHolds = "Use a legal hold, or a retention with a date."
 
 // schema is what an element may contain.
 type schema struct {
-	children map[string]*schema
-	text     bool
-	open     bool // anything
-	once     bool // its field is not a list, so a second element would replace the first
-	size     int  // bytes of the value that holds the element
+	children       map[string]*schema
+	text           bool
+	allowsAnything bool // anything
+	once           bool // its field is not a list, so a second element would replace the first
+	size           int  // bytes of the value that holds the element
 }
 
 // schemas caches a *schema for the reflect.Type of each document.
@@ -59,7 +59,7 @@ func schemaOf(t reflect.Type) *schema {
 	if t.Kind() != reflect.Struct || t == reflect.TypeFor[time.Time]() {
 		return &schema{text: true, once: once, size: int(t.Size())}
 	}
-	s := &schema{children: map[string]*schema{}, open: t.NumField() == 0, once: once, size: int(t.Size())}
+	s := &schema{children: map[string]*schema{}, allowsAnything: t.NumField() == 0, once: once, size: int(t.Size())}
 	s.addFields(t)
 	return s
 }
@@ -74,7 +74,7 @@ func (s *schema) addFields(t reflect.Type) {
 		case f.text:
 			s.text = true
 		case f.any:
-			s.open = true
+			s.allowsAnything = true
 		case f.attr:
 			continue // the schema is only about elements
 		case f.outer != "": // a tag such as "Tags>Tag"
@@ -88,8 +88,8 @@ func (s *schema) addFields(t reflect.Type) {
 // child returns the schema of an element within s. The error is NotImplemented or MalformedXML.
 func (s *schema) child(name string) (*schema, error) {
 	switch advice := unimplemented[name]; {
-	case s.open: // s may contain anything
-		return &schema{open: true}, nil
+	case s.allowsAnything: // s may contain anything
+		return &schema{allowsAnything: true}, nil
 	case s.children[name] != nil:
 		return s.children[name], nil
 	case advice != "":

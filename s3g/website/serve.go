@@ -37,7 +37,7 @@ var selectingHeaders = []string{"Range", "If-Range", "If-Match", "If-None-Match"
 func (*Service) Endpoint() request.Endpoint {
 	return request.Endpoint{
 		Level: request.Site,
-		Finds: func(r *request.Request) (bool, error) {
+		Recognises: func(r *request.Request) (bool, error) {
 			name := request.WebsiteBucket(r.Host)
 			if name == "" {
 				return false, nil

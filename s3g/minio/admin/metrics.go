@@ -28,9 +28,9 @@ const (
 // MetricsEndpoint is the endpoint of the metrics.
 func (s *Service) MetricsEndpoint() request.Endpoint {
 	return request.Endpoint{
-		Level:    request.Scrape,
-		Finds:    func(r *request.Request) (bool, error) { return s.isScrape(r.Request), nil },
-		Document: errorDocument,
+		Level:      request.Scrape,
+		Recognises: func(r *request.Request) (bool, error) { return s.isScrape(r.Request), nil },
+		Document:   errorDocument,
 	}
 }
 
@@ -78,7 +78,7 @@ func (s *Service) IdentifyScraper(r *request.Request) error {
 	if err != nil {
 		return s3err.AccessDenied.Wrap(err).With("The token for metrics is invalid or has expired.")
 	}
-	r.WithCaller()
+	r.PutCallerInContext()
 	return nil
 }
 

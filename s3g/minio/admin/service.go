@@ -59,9 +59,9 @@ func New(o Options) *Service { return &Service{Options: o, iam: o.Access.IAM, st
 // Endpoint is the endpoint of the API.
 func (s *Service) Endpoint() request.Endpoint {
 	return request.Endpoint{
-		Level:    request.MinIOAdmin,
-		Finds:    func(r *request.Request) (bool, error) { return s.path(r.Request) != "", nil },
-		Document: errorDocument,
+		Level:      request.MinIOAdmin,
+		Recognises: func(r *request.Request) (bool, error) { return s.path(r.Request) != "", nil },
+		Document:   errorDocument,
 	}
 }
 

@@ -65,9 +65,9 @@ func Read(r *http.Request) (*Form, error) {
 			return nil, err
 		}
 		if strings.EqualFold(name, "file") {
-			body.over = true // the limits on the fields do not apply to the file
+			body.inFile = true // the limits on the fields do not apply to the file
 			f.File = part
-			if err := f.substitute(baseName(filename), size); err != nil {
+			if err := f.expandFilename(baseName(filename), size); err != nil {
 				return nil, err
 			}
 			return f, nil
@@ -90,9 +90,9 @@ func Read(r *http.Request) (*Form, error) {
 
 // preface limits how much of a form is read before its file.
 type preface struct {
-	r    io.Reader
-	left int
-	over bool // the file has begun
+	r      io.Reader
+	left   int
+	inFile bool // the file has begun
 
 	inHead    bool // the boundary and the headers of a part are being read
 	headLines int
@@ -108,7 +108,7 @@ func (p *preface) nextPart(parts *multipart.Reader) (*multipart.Part, error) {
 
 // Read enforces the limits on bytes and header lines until the file begins.
 func (p *preface) Read(b []byte) (int, error) {
-	if p.over { // the file has begun
+	if p.inFile {
 		return p.r.Read(b)
 	}
 	if p.left == 0 || p.headLines > maxHeadLines {
@@ -163,9 +163,9 @@ func baseName(path string) string {
 	return path[strings.LastIndexAny(path, `/\`)+1:]
 }
 
-// substitute replaces ${filename} in the values of the form. size is the bytes of all fields before that. It fails if
-// the fields would grow beyond maxFields bytes.
-func (f *Form) substitute(filename string, size int) error {
+// expandFilename replaces ${filename} in the values of the form. size is the bytes of all fields before that. It fails
+// if the fields would grow beyond maxFields bytes.
+func (f *Form) expandFilename(filename string, size int) error {
 	const variable = "${filename}"
 	for _, value := range f.values {
 		size += strings.Count(value, variable) * (len(filename) - len(variable))

@@ -26,10 +26,10 @@ type Policy struct {
 
 // condition limits one field. The value must be equal to value or, with prefix, start with it.
 type condition struct {
-	prefix bool
-	field  string // in lower case
-	value  string
-	shown  string // as in the policy, for errors
+	startsWith bool
+	field      string // in lower case
+	value      string
+	shown      string // as in the policy, for errors
 }
 
 // ParsePolicy parses the policy field: base64 of a JSON document.
@@ -119,9 +119,9 @@ func (p *Policy) readConditions(raw json.RawMessage) error {
 	for _, c := range list {
 		var err error
 		if bytes.HasPrefix(bytes.TrimSpace(c), []byte("{")) {
-			err = p.simple(c)
+			err = p.readObjectCondition(c)
 		} else {
-			err = p.listed(c)
+			err = p.readListCondition(c)
 		}
 		if err != nil {
 			return err
@@ -130,8 +130,8 @@ func (p *Policy) readConditions(raw json.RawMessage) error {
 	return nil
 }
 
-// simple parses {"field": "value"}.
-func (p *Policy) simple(raw json.RawMessage) error {
+// readObjectCondition parses {"field": "value"}.
+func (p *Policy) readObjectCondition(raw json.RawMessage) error {
 	var pair map[string]any
 	if err := json.Unmarshal(raw, &pair); err != nil || len(pair) != 1 {
 		return bad("Invalid Simple-Condition: Simple-Conditions must have exactly one property specified.")
@@ -147,8 +147,8 @@ func (p *Policy) simple(raw json.RawMessage) error {
 	return nil
 }
 
-// listed parses ["eq" or "starts-with", "$field", "value"], or ["content-length-range", n, m].
-func (p *Policy) listed(raw json.RawMessage) error {
+// readListCondition parses ["eq" or "starts-with", "$field", "value"], or ["content-length-range", n, m].
+func (p *Policy) readListCondition(raw json.RawMessage) error {
 	var list []any
 	d := json.NewDecoder(bytes.NewReader(raw))
 	d.UseNumber()
@@ -161,7 +161,7 @@ func (p *Policy) listed(raw json.RawMessage) error {
 		return bad("Invalid Condition: wrong number of arguments.")
 	}
 	if operator == "content-length-range" {
-		return p.sizes(list[1], list[2])
+		return p.readSizeRange(list[1], list[2])
 	}
 	if operator != "eq" && operator != "starts-with" {
 		return bad("Invalid Condition: unknown operation.")
@@ -187,8 +187,8 @@ func (p *Policy) add(prefix bool, field, value string) {
 	p.conditions = append(p.conditions, condition{prefix, strings.ToLower(field), value, shown})
 }
 
-// sizes limits the size of the file. All ranges apply if there are several.
-func (p *Policy) sizes(low, high any) error {
+// readSizeRange limits the size of the file. All ranges apply if there are several.
+func (p *Policy) readSizeRange(low, high any) error {
 	from, validLow := size(low)
 	to, validHigh := size(high)
 	bothValid := validLow && validHigh
@@ -249,13 +249,13 @@ func (p *Policy) Check(f *Form, bucket string, now time.Time) error {
 
 func denied(why string) error { return s3err.AccessDenied.With("Invalid according to Policy: " + why) }
 
-// holds reports whether a field meets the condition. A missing field only meets starts-with an
-// empty value.
+// holds reports whether the value of a form field meets the condition, which is "eq" or "starts-with". present says
+// whether the form has the field at all.
 func (c condition) holds(value string, present bool) bool {
 	switch {
-	case !c.prefix: // "eq"; all other cases are "starts-with"
+	case !c.startsWith: // "eq"
 		return present && value == c.value
-	case c.value == "":
+	case c.value == "": // the empty prefix allows anything, even a missing field
 		return true
 	case !present:
 		return false

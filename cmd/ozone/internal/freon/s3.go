@@ -80,7 +80,7 @@ func newS3BucketLoadCommand(s *cli.Session) *cobra.Command {
 				return err
 			}
 			return o.run(cmd.Context(), s, "s3bg", func(ctx context.Context, n int64) (int64, error) {
-				return 0, coded(c.MakeBucket(ctx, fmt.Sprintf("%s-%d", o.prefix, n), minio.MakeBucketOptions{}))
+				return 0, asOzoneError(c.MakeBucket(ctx, fmt.Sprintf("%s-%d", o.prefix, n), minio.MakeBucketOptions{}))
 			})
 		},
 	}
@@ -138,16 +138,16 @@ func (o *s3KeyLoad) putKeys(ctx context.Context, s *cli.Session) error {
 	code := minio.ToErrorResponse(err).Code
 	exists := code == "BucketAlreadyOwnedByYou" || code == "BucketAlreadyExists"
 	if err != nil && !exists {
-		return coded(err)
+		return asOzoneError(err)
 	}
 	content := load.NewContent(o.size)
 	return o.run(ctx, s, "s3kg", func(ctx context.Context, n int64) (int64, error) {
 		if o.multipart {
-			return content.Size * int64(o.parts), coded(o.upload(ctx, c, o.keyName(n), content))
+			return content.Size * int64(o.parts), asOzoneError(o.upload(ctx, c, o.keyName(n), content))
 		}
 		whole := minio.PutObjectOptions{DisableMultipart: true}
 		_, err := c.Client.PutObject(ctx, o.bucket, o.keyName(n), content.Reader(), content.Size, whole)
-		return content.Size, coded(err)
+		return content.Size, asOzoneError(err)
 	})
 }
 
@@ -173,9 +173,9 @@ func (o *s3KeyLoad) upload(ctx context.Context, c *minio.Core, key string, conte
 	return err
 }
 
-// coded converts an error of the S3 client to an *ozerr.Error, whose message begins with S3's
+// asOzoneError converts an error of the S3 client to an *ozerr.Error, whose message begins with S3's
 // code.
-func coded(err error) error {
+func asOzoneError(err error) error {
 	if err == nil {
 		return nil
 	}

@@ -98,7 +98,7 @@ OZONE_TARGET_SECRET_KEY.
 				err = replication.AddRule(ctx, c, t, o)
 			}
 			return s.PrintIfOK(err, "%s/%s is the target %s. It %s.\n", t.URL, t.Bucket, replication.ARN(t),
-				replication.Gets(t))
+				replication.DescribeScope(t))
 		}),
 	}
 	f := cmd.Flags()
