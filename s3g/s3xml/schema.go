@@ -33,7 +33,7 @@ const NoEventHolds = "Use a legal hold, or a retention with a date."
 type schema struct {
 	children       map[string]*schema
 	text           bool
-	allowsAnything bool // anything
+	allowsAnything bool
 	once           bool // its field is not a list, so a second element would replace the first
 	size           int  // bytes of the value that holds the element
 }
@@ -88,7 +88,7 @@ func (s *schema) addFields(t reflect.Type) {
 // child returns the schema of an element within s. The error is NotImplemented or MalformedXML.
 func (s *schema) child(name string) (*schema, error) {
 	switch advice := unimplemented[name]; {
-	case s.allowsAnything: // s may contain anything
+	case s.allowsAnything:
 		return &schema{allowsAnything: true}, nil
 	case s.children[name] != nil:
 		return s.children[name], nil
