@@ -151,7 +151,7 @@ func (c *Cluster) omReserve(capacity uint64) uint64 {
 
 // shouldMove reports whether om's tables should move to another disk because their disk is full. The other disk needs
 // space for twice their size. The old disk has less than that after the move, so the tables do not move back. Tables in
-// Options.TablesDir never move, because that folder's free space is not tracked.
+// Options.TablesDir never move for lack of space, because that folder's free space is not tracked.
 func (p *journalOM) shouldMove(ctx context.Context, tables tablesLocation) bool {
 	// headroom returns the free bytes beyond what om needs to accept writes. It is negative on a full disk.
 	headroom := func(d *disks.Disk) int64 {

@@ -55,7 +55,7 @@ func (f *flow) count(tx *table.Txn, limit int) {
 }
 
 // noteCollected updates the estimate of the space that is about to be free, after a step of the collector. The step
-// has read the queue of freed blocks up to the row key next. Those blocks have passed bytes, which no longer count as
+// has read the queue of freed blocks up to the row key next. passed is their size, which no longer counts as
 // queued. deleted lists the blocks among them whose deletion begins now.
 func (f *flow) noteCollected(next []byte, passed uint64, deleted []*pendingDelete) {
 	f.mu.Lock()

@@ -255,7 +255,7 @@ func (x *expirer) abortUploads(ctx context.Context) error {
 	})
 }
 
-// pause pauses for as long as the last page took, so that a round uses at most half of om's
+// pause sleeps for as long as the last page took, so that a round uses at most half of om's
 // time. It returns NotLeader if this om no longer leads.
 func (x *expirer) pause(ctx context.Context, took time.Duration) error {
 	if _, leads := x.node.Leading(); !leads {

@@ -68,7 +68,7 @@ func (n *Node) ChangesUpTo(reader string, index, term, applied, appliedTerm uint
 }
 
 // entriesForBackup reads the log entries from first to last for a backup. It stops early at a gap in the log, or when
-// the entriesForBackup exceed maxChanges bytes. The backup has the first entry already, so its size does not count.
+// the entries exceed maxChanges bytes. The backup has the first entry already, so its size does not count.
 func (n *Node) entriesForBackup(first, last uint64) (logs []*raft.Log, err error) {
 	const headerBytes = 4 * binary.MaxVarintLen64 // of an entry in a record, at most; see encodeRecord
 	size := 0

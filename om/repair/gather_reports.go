@@ -189,7 +189,7 @@ func (s *survey) datanode(id string) evaluation.Node {
 	return evaluation.Node{ID: id, Health: fleet.Dead}
 }
 
-// The values for the parameter member of replica and held.
+// The values for the parameter member of replica and describeCopy.
 const (
 	asMember      = true
 	asOtherHolder = false

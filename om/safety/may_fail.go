@@ -19,8 +19,8 @@ func (c *Census) MayFail() *ompb.Safety {
 	s.Unknown = !proto.Equal(s.Data, x.tolerance(c.Data, Unconfirmed)) ||
 		!proto.Equal(s.Metadata, x.tolerance(metadata, Unconfirmed))
 	s.ShortMetadata = len(x.holdersAtLeast(c.Metadata, Good)) < c.Metadata.Wanted
-	// holders counts the copies in the given condition or a better one: Damaged < Unconfirmed < Good. Need is the
-	// number of copies that a read needs, and Wanted is full redundancy.
+	// The order of the conditions is Damaged < Unconfirmed < Good. Need is the number of copies that a read needs, and
+	// Wanted is full redundancy.
 	for _, g := range c.Data {
 		switch {
 		case len(x.holdersAtLeast(g, Good)) >= g.Wanted: // the container is complete

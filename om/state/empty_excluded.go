@@ -59,7 +59,7 @@ func (e *Emptying) Step(tx *table.Txn, now time.Time) error {
 	c.markIncomplete(b, Snapshots(tx, b.Id))
 	for i, row := range rows {
 		s.from = row
-		// A raft entry may change only MaxMoved blocks, and that is checked for each item.
+		// A transaction may change only MaxMoved blocks, and that is checked for each item.
 		c.beginNextItem()
 		err := s.remove(c, b, row)
 		if errors.Is(err, ozerr.Unavailable) && i > 0 { // MaxMoved is reached; the next step begins with this row
