@@ -23,7 +23,7 @@ func (r *Request) PutCallerInContext() {
 		origin.Address = r.Client.Addr.String()
 	}
 	name := Text(r.Auth.AccessKey)
-	if r.Caller != nil { // secure mode
+	if r.Caller != nil {
 		name = r.Caller.Owner
 		origin.AccessKey = r.Caller.PermanentKey(Text(r.Auth.AccessKey))
 		// All users of IAM write for the account, so the owner does not say who has acted.

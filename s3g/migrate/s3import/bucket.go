@@ -160,7 +160,7 @@ func (b *bucketImport) compare(ctx context.Context) error {
 	if err == nil && copiesObjects {
 		err = b.compareObjects(ctx)
 	}
-	// Suspend it again even after an interruption. The next import would take it for a change by an operator.
+	// Suspend it again even after an interruption, or the next import would take it for a change by an operator.
 	if b.suspendedHere {
 		err = cmp.Or(err, b.to.Core.SuspendVersioning(context.WithoutCancel(ctx), b.name))
 	}
