@@ -24,7 +24,7 @@ type Policy struct {
 	conditions []condition
 }
 
-// condition limits one field. The value must be equal to value or, with prefix, start with it.
+// condition limits one field. The value must be equal to value or, with startsWith, start with it.
 type condition struct {
 	startsWith bool
 	field      string // in lower case
