@@ -26,12 +26,14 @@ func (s *Service) advanceCheck(ctx context.Context, w *Writer) {
 	if mayBegin && w.CheckDue() {
 		c := w.beginCheck()
 		done := make(chan struct{})
-		// The locks must do for all bases until the next check has ended: one period, and half a period for that check.
+		// The locks must suffice for all bases until the next check has ended. That check begins after one period, and
+		// is given half a period to run.
 		c.renewal = w.dueLocks(c.packs, w.checkPeriod()*3/2)
-		s.checking = &backgroundCheck{c, done, ticks.Go(ctx, func(ctx context.Context) {
+		stop := ticks.Go(ctx, func(ctx context.Context) {
 			defer close(done)
 			c.run(ctx)
-		})}
+		})
+		s.checking = &backgroundCheck{check: c, done: done, stop: stop}
 		ticks.Wait(ctx, checkHeadStart, done)
 	}
 	if s.checking == nil {

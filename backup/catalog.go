@@ -124,7 +124,8 @@ func (c *Catalog) pieces(container, first, last uint64) iter.Seq[located] {
 				piece: piece{container: container, local: r.First}, runs: runs, run: i, pack: r.pack, offset: r.Offset,
 			}
 			crcs := r.Crcs
-			for rest := r.Pieces; len(rest) > 0; at.offset += at.storedSize() { // decodes what appendPiece has written
+			rest := r.Pieces
+			for len(rest) > 0 { // decodes what appendPiece has written
 				at.local += takeUvarint(&rest)
 				at.blockLength = takeUvarint(&rest)
 				at.number = takeUvarint(&rest)
@@ -136,6 +137,7 @@ func (c *Catalog) pieces(container, first, last uint64) iter.Seq[located] {
 				if inRange && !yield(at) {
 					return
 				}
+				at.offset += at.storedSize()
 			}
 		}
 	}
@@ -155,7 +157,8 @@ func (c *Catalog) listed(pages []ombackup.BlockPage) iter.Seq2[located, ombackup
 		for _, page := range pages {
 			blocks := page.Blocks()
 			for at := range c.pieces(page.Container, blocks[0].Local, blocks[len(blocks)-1].Local) {
-				if i, found := slices.BinarySearchFunc(blocks, at.local, compare); found && !yield(at, blocks[i]) {
+				i, found := slices.BinarySearchFunc(blocks, at.local, compare)
+				if found && !yield(at, blocks[i]) {
 					return
 				}
 			}

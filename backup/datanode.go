@@ -47,11 +47,11 @@ type segmentID struct {
 }
 
 type segment struct {
-	used   atomic.Bool
-	failed atomic.Pointer[time.Time]
-	done   chan struct{}
-	data   []byte
-	err    error
+	used     atomic.Bool
+	failedAt atomic.Pointer[time.Time]
+	done     chan struct{}
+	data     []byte
+	err      error
 }
 
 // newDatanode returns a datanode with a cache of cacheSize bytes. Each datanode with a shard of a container reads all
@@ -171,7 +171,7 @@ func (d *datanode) readAhead(at located, offset uint64) {
 			}
 			left--
 			last = id
-			d.segment(id)
+			d.segment(id) // starts the download, unless the segment is cached
 		}
 	}
 }
@@ -183,7 +183,7 @@ func (d *datanode) segment(id segmentID) *segment {
 	defer d.mu.Unlock()
 	if s, ok := d.cache.Get(id); ok {
 		// A damaged segment is cached too, but only for a short time, because a good file may be put back.
-		if at := s.failed.Load(); at == nil || time.Since(*at) < damagedFor {
+		if at := s.failedAt.Load(); at == nil || time.Since(*at) < damagedFor {
 			return s
 		}
 	}
@@ -197,7 +197,7 @@ func (d *datanode) segment(id segmentID) *segment {
 		defer close(s.done)
 		s.data, s.err = d.repo.Read(d.ctx, id.pack.Name, int64(id.pack.Size), id.number)
 		if s.err != nil {
-			s.failed.Store(new(time.Now()))
+			s.failedAt.Store(new(time.Now()))
 		}
 		if s.err == nil || errors.Is(s.err, backend.ErrDamaged) {
 			d.failure.Store(nil)

@@ -44,7 +44,8 @@ func (s Store) compareFirstKeys(ctx context.Context, n int) (gateways int, _ err
 	for _, gateway := range state.Gateways {
 		for _, key := range gateway.EncryptionKeys[:min(n, len(gateway.EncryptionKeys))] {
 			// Gateways announce fingerprints, which have the form ID:CHECKSUM.
-			if id, _, _ := strings.Cut(key, ":"); !slices.Contains(s.Keyring.Fingerprints(), key) {
+			if !slices.Contains(s.Keyring.Fingerprints(), key) {
+				id, _, _ := strings.Cut(key, ":")
 				return len(state.Gateways), ozerr.New(ozerr.InvalidArgument, "the backup does not get the key %q, "+
 					"which the store uses for server-side encryption: give OZONE_SSE_KEYS and ozone.s3g.sse.key.file "+
 					"the same values everywhere as at the gateway %s", id, gateway.Title())
@@ -89,8 +90,8 @@ type keySearch struct {
 	retryAt     time.Time // until then, that finding stands
 }
 
-// checkKeys fails if a restore would lack an encryption key. It tries the keys of the objects that have changed. After
-// a base, it tries all of them, because om may have returned to an earlier index.
+// checkKeys fails if a restore would lack an encryption key. It tries the keys of the objects that have changed. In a
+// new chain, it tries all of them, because om may have returned to an earlier index.
 func (s *Service) checkKeys(ctx context.Context, current chain) error {
 	if time.Now().Before(s.keys.retryAt) { // a recent search has found a key missing, and that result still stands
 		return s.keys.missing
@@ -113,7 +114,8 @@ func (s *Service) checkKeys(ctx context.Context, current chain) error {
 	}
 	s.keys = keySearch{checkedUpTo: index, chain: current}
 	// A gateway encrypts new objects with its first key. Its other keys may differ while a key is being changed.
-	_, err = s.store.compareFirstKeys(ctx, 1)
+	const keysPerGateway = 1
+	_, err = s.store.compareFirstKeys(ctx, keysPerGateway)
 	return err
 }
 

@@ -27,9 +27,12 @@ func (n *needs) includes(name string) bool { return n.files[name] || stampIn(nam
 // update adds the files that new restore points need to n.files. It repeats until a listing shows no further points.
 func (n *needs) update(ctx context.Context, repo *backend.Backend) error {
 	points, err := Points(ctx, repo)
-	points = slices.DeleteFunc(points, func(p Point) bool { return n.pointsRead[p.Name()] })
-	if err != nil || len(points) == 0 {
+	if err != nil {
 		return err
+	}
+	points = slices.DeleteFunc(points, func(p Point) bool { return n.pointsRead[p.Name()] })
+	if len(points) == 0 {
+		return nil
 	}
 	for _, p := range points {
 		file, err := readPoint(ctx, repo, p.Name(), p.size, withoutBlocks)

@@ -67,7 +67,8 @@ func (s *Service) startHeartbeats(ctx context.Context) (stop func()) {
 func (h *heartbeat) renew(ctx context.Context, repo *backend.Backend) error {
 	ctx, cancel := context.WithTimeout(ctx, heartbeatSilence/2)
 	defer cancel()
-	next := heartbeat{repo, fmt.Sprintf("%s%s/heartbeat", progressFolder, stampOf(time.Now())), time.Now()}
+	name := fmt.Sprintf("%s%s/heartbeat", progressFolder, stampOf(time.Now()))
+	next := heartbeat{repo: repo, name: name, written: time.Now()}
 	err := writePoint(ctx, repo, next.name, &backuppb.Point{IntervalNs: int64(heartbeatEvery)}, time.Time{})
 	if err != nil {
 		next.remove(ctx) // the file may have arrived

@@ -130,14 +130,16 @@ func CheckOriginalStopped(ctx context.Context, c *client.Client) error {
 	question := &ompb.GetBackupState{Inquiry: &ompb.OriginalInquiry{Id: rand.Text()}}
 	for began := time.Now(); time.Since(began) < inquiryTimeout; {
 		state, err := c.BackupState(ctx, question)
-		switch answer := state.GetInquiry(); {
-		case err != nil:
+		if err != nil {
 			return err
+		}
+		switch answer := state.GetInquiry(); {
 		case answer.GetObjection() != "":
 			return errors.New(answer.Objection)
 		case answer.GetAnswered():
 			return nil
-		case !ticks.Sleep(ctx, offerEvery/4):
+		}
+		if !ticks.Sleep(ctx, offerEvery/4) {
 			return ctx.Err()
 		}
 	}
@@ -150,7 +152,10 @@ func (s *Service) answerInquiries(ctx context.Context) {
 	progress := progressWatch{}
 	for ok := true; ok; ok = ticks.Sleep(ctx, offerEvery) {
 		state, err := s.store.Client.BackupState(ctx, &ompb.GetBackupState{})
-		if err == nil && !state.GetRestore().GetPaused() {
+		if err != nil {
+			continue // ask again after the sleep
+		}
+		if !state.GetRestore().GetPaused() {
 			return
 		}
 		if question := state.GetInquiry(); question != nil && !question.Answered {
@@ -214,9 +219,14 @@ func unchangedLastPoints(ctx context.Context, repo *backend.Backend, restored *o
 	}
 	if left > 0 {
 		return nil, fmt.Errorf("the original has begun another restore point in %s, so it may still write: "+
-			"stop the original, and try again in %s", repo, (left + time.Second).Truncate(time.Second))
+			"stop the original, and try again in %s", repo, nextWholeSecond(left))
 	}
 	return last, nil
+}
+
+// nextWholeSecond rounds a waiting time up, so that a user who waits that long is not too early.
+func nextWholeSecond(d time.Duration) time.Duration {
+	return (d + time.Second).Truncate(time.Second)
 }
 
 // checkNoPointFollows fails if a store may still add a restore point. last has the last point of each lineage, the
@@ -242,7 +252,7 @@ func checkNoPointFollows(ctx context.Context, repo *backend.Backend, last []Poin
 				"the original still writes")
 		case left > 0:
 			return fmt.Errorf("the backup does not show that the original has stopped, so it may still write: "+
-				"try again in %s", (left + time.Second).Truncate(time.Second))
+				"try again in %s", nextWholeSecond(left))
 		}
 	}
 	return nil

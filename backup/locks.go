@@ -25,9 +25,11 @@ func (w *Writer) lockUntil() time.Time {
 // bucket, because the copies do not have those locks.
 func (w *Writer) forgetForeignLocks(ctx context.Context) error {
 	versions, err := w.repo.KeyVersions(ctx)
-	isSameBucket := slices.Contains(versions, w.keyVersion) // copied files get new version ids
-	if err != nil || isSameBucket {
+	if err != nil {
 		return err
+	}
+	if slices.Contains(versions, w.keyVersion) {
+		return nil // this is the same bucket, because copied files get new version ids
 	}
 	for _, p := range w.catalog.packs {
 		p.LockedUntilNs = 0

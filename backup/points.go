@@ -215,11 +215,12 @@ func loadNewest(ctx context.Context, repo *backend.Backend, points []Point,
 	for _, p := range slices.Backward(points) {
 		l, known := tried[p.chain]
 		if !known {
-			var broken error
-			if l, broken = load(ctx, repo, points, ends[p.chain], d); errors.Is(broken, backend.ErrDamaged) {
-				damage = append(damage, broken)
-			} else if broken != nil {
-				return nil, nil, broken
+			var err error
+			l, err = load(ctx, repo, points, ends[p.chain], d)
+			if errors.Is(err, backend.ErrDamaged) { // l is the intact start of the chain, or nil
+				damage = append(damage, err)
+			} else if err != nil {
+				return nil, nil, err
 			}
 			tried[p.chain] = l
 		}
@@ -253,8 +254,9 @@ func load(ctx context.Context, repo *backend.Backend, all []Point, last Point, d
 	g.SetLimit(parallel)
 	for i, p := range points {
 		g.Go(func() (err error) {
-			if files[i], err = readPoint(ctx, repo, p.Name(), p.size, d); errors.Is(err, backend.ErrDamaged) {
-				return nil // somebody else may have added it
+			files[i], err = readPoint(ctx, repo, p.Name(), p.size, d)
+			if errors.Is(err, backend.ErrDamaged) {
+				return nil // somebody else may have added this file; it matters only if it leaves a gap in the chain
 			}
 			return err
 		})

@@ -28,14 +28,14 @@ const tinyPacks = 16
 // After a failed round, packs with live pieces are kept, because they may hold a block that the store has lost.
 func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time, purged bool) map[*backuppb.Pack]bool {
 	live := map[*backuppb.Pack]uint64{}
-	tiny := 0
-	tinyPack := w.packSize / 24 // about 1 MiB with packs of the usual size
+	tinyCount := 0
+	tinySize := w.packSize / 24 // about 1 MiB with packs of the usual size
 	for at := range w.catalog.listed(pages) {
 		live[at.pack] += at.storedSize()
 	}
 	for p := range live {
-		if p.Size < tinyPack {
-			tiny++
+		if p.Size < tinySize {
+			tinyCount++
 		}
 	}
 	retired := map[*backuppb.Pack]bool{}
@@ -49,7 +49,7 @@ func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time, purged bool) 
 		}
 		overdue := p.DeadSinceNs != 0 && now.Sub(time.Unix(0, p.DeadSinceNs)) > w.keep
 		isThirdDead := 3*live[p] <= 2*p.Size
-		worthJoining := p.Size < tinyPack && tiny >= tinyPacks
+		worthJoining := p.Size < tinySize && tinyCount >= tinyPacks
 		wasteful := isThirdDead || worthJoining
 		if live[p] == 0 {
 			retired[p] = true
@@ -84,9 +84,13 @@ func (c *check) prune(ctx context.Context, points []Point,
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallel)
 	for name := range unneeded {
-		g.Go(func() error { _, err := c.repo.Remove(ctx, name); return err })
+		g.Go(func() error {
+			_, err := c.repo.Remove(ctx, name) // a locked pack stays, which is no error
+			return err
+		})
 	}
-	return remaining, len(unneeded), g.Wait()
+	err = g.Wait()
+	return remaining, len(unneeded), err
 }
 
 // unneededPacks reduces a listing of packs to those that may be deleted, and returns it. Such a pack is older than
@@ -148,7 +152,8 @@ func (c *check) oldestNeededBase(ctx context.Context, points []Point) (Point, er
 		if !p.IsBase() || time.Since(p.Time) <= c.keep {
 			continue
 		}
-		// Everything before the result is pruned, so it must be readable, and not follow the chain that was verified.
+		// Everything before this base will be pruned. So the base must be readable, and its chain must not be newer
+		// than the verified one.
 		if p.chain.start <= c.lastPoint.chain.start && c.decrypts(ctx, p) {
 			return p, nil
 		}

@@ -75,7 +75,8 @@ func (w *Writer) noticeRivals(ctx context.Context, points []Point) error {
 }
 
 // confirmNewest returns errOvertaken if a restore would prefer the point of a rival. The next round then writes a base,
-// even if nothing has changed. Two running clones would do so in turns, so they wait for shortestChain in between.
+// even if nothing has changed. Two running clones would keep overtaking each other that way. So while a clone runs,
+// these bases are at least shortestChain apart.
 func (w *Writer) confirmNewest() error {
 	r := &w.rivals
 	if comparePoints(r.newest, w.lastPoint) <= 0 {
@@ -99,14 +100,19 @@ func (w *Writer) checkNumberFree(ctx context.Context, next Point) error {
 	}
 	// The listing of this one number is normally empty. Only otherwise are all points listed, and the new ones read.
 	files, err := w.repo.WithPrefix(ctx, fmt.Sprintf("%s/%06d-", path.Dir(next.Name()), next.number))
-	if err == nil && len(files) > 0 {
-		files, err = w.repo.WithPrefix(ctx, pointsFolder)
-	}
-	if err == nil {
-		err = w.noticeRivals(ctx, pointsAmong(files))
-	}
-	if err != nil || w.rivals.known[next.chain].number < next.number {
+	if err != nil {
 		return err
+	}
+	if len(files) > 0 {
+		if files, err = w.repo.WithPrefix(ctx, pointsFolder); err != nil {
+			return err
+		}
+	}
+	if err := w.noticeRivals(ctx, pointsAmong(files)); err != nil {
+		return err
+	}
+	if w.rivals.known[next.chain].number < next.number {
+		return nil
 	}
 	w.endChain()
 	return errOvertaken

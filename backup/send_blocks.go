@@ -194,14 +194,16 @@ func (s *sending) sendPacks(ctx context.Context, plans <-chan []wanted) error {
 			size += p.storedSize()
 		}
 		if size > capacity {
-			capacity = max(size, min(2*size, s.packSize))
+			withReserve := min(2*size, s.packSize) // so that a slightly larger plan needs no new buffer
+			capacity = max(size, withReserve)
 			buffer = backend.Buffer(int(capacity))
 		}
 		pack := s.fill(ctx, plan, buffer[:size])
 		lock := s.lockUntil()
 		if err := ctx.Err(); err != nil {
 			return err
-		} else if pack.Size == 0 { // no piece could be read
+		}
+		if pack.Size == 0 { // no piece could be read
 			continue
 		}
 		if err := s.repo.Write(ctx, pack.Name, buffer[:pack.Size], lock); err != nil {
@@ -228,10 +230,11 @@ func (s *sending) fill(ctx context.Context, plan []wanted, data []byte) *backupp
 	}
 	var reading sync.WaitGroup
 	var taken atomic.Int64 // the readers take turns, so the disk sees the pieces almost in order
+	readers := min(fewestReaders+len(plan)/readerPieces, mostReaders, len(plan))
 	// Only one pack is filled at a time. Otherwise all packers would read at once, and leave the network idle
 	// meanwhile.
 	s.filling.Lock()
-	for range min(fewestReaders+len(plan)/readerPieces, mostReaders, len(plan)) {
+	for range readers {
 		reading.Go(func() { s.read(ctx, plan, slots, &taken) })
 	}
 	reading.Wait()
@@ -246,7 +249,7 @@ func (s *sending) fill(ctx context.Context, plan []wanted, data []byte) *backupp
 		}
 	}
 	for _, r := range pack.Runs {
-		// The catalog would keep the spare capacity, a third more.
+		// Cloning drops the spare capacity, which would cost the catalog a third more memory.
 		r.Pieces = slices.Clone(r.Pieces)
 		r.Crcs = slices.Clone(r.Crcs)
 	}
@@ -282,14 +285,19 @@ func (s *sending) read(ctx context.Context, plan []wanted, slots [][]byte, taken
 				broken = err
 			}
 		}
-		s.mu.Lock()
-		s.unreadable++
-		if len(s.lost) < maxLost {
-			s.lost = append(s.lost, p)
-		}
-		s.readError = cmp.Or(s.readError, fmt.Errorf("block %d/%d (%s)", p.container, p.local, ozerr.CodeOf(err)))
-		s.mu.Unlock()
+		s.noteUnreadable(p, err)
 	}
+}
+
+// noteUnreadable counts a piece that could not be read. Only the first error and the first maxLost pieces are kept.
+func (s *sending) noteUnreadable(p wanted, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unreadable++
+	if len(s.lost) < maxLost {
+		s.lost = append(s.lost, p)
+	}
+	s.readError = cmp.Or(s.readError, fmt.Errorf("block %d/%d (%s)", p.container, p.local, ozerr.CodeOf(err)))
 }
 
 // readPiece fills to with a piece as it is stored: the checksums of its block, 4 bytes each, and then its data.

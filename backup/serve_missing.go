@@ -30,7 +30,8 @@ func (s *Service) serveMissing(ctx context.Context, state *ompb.BackupState) {
 	defer closeServer()
 	if s.servesRestoredPoint(state) {
 		restored := state.Restore
-		defer ticks.Go(ctx, func(ctx context.Context) { s.keepPointOpen(ctx, restored) })()
+		stopKeepingOpen := ticks.Go(ctx, func(ctx context.Context) { s.keepPointOpen(ctx, restored) })
+		defer stopKeepingOpen()
 	}
 	var served *[]*backuppb.Pack
 	for state.Lacking && ticks.Sleep(ctx, offerEvery) {

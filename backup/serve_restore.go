@@ -136,8 +136,11 @@ func (s *Service) openPoint(ctx context.Context, restored *ompb.RestoreInfo) (*d
 		return nil, err
 	}
 	points, err := Points(ctx, repo)
+	if backend.UnlessHidden(err) != nil {
+		return nil, err
+	}
 	i := slices.IndexFunc(points, func(p Point) bool { return p.Name() == restored.GetPoint() })
-	if backend.UnlessHidden(err) != nil || i < 0 {
+	if i < 0 { // err is nil or ErrHidden, which would explain why the point is missing
 		return nil, cmp.Or(err,
 			fmt.Errorf("%s lacks %s, from which this store was restored", repo, restored.GetPoint()))
 	}
@@ -158,6 +161,7 @@ func (s *Service) servePoint(ctx context.Context, restored *ompb.RestoreInfo, op
 		return err
 	}
 	stopOffering := func() {}
+	// Each attempt calls noteOffered, which cancels the context s.offered.
 	isFirstAttempt := s.offered.Err() == nil
 	if isFirstAttempt { // reads wait for this attempt, so the address can be offered before the backup is open
 		stopOffering = ticks.Go(ctx, func(ctx context.Context) { s.offer(ctx, address, func() error { return nil }) })

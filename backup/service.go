@@ -82,6 +82,7 @@ func Start(cfg Config, store Store, log zerolog.Logger) (*Service, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	s := &Service{cfg: cfg, store: store, log: log, stop: stop, began: time.Now(),
 		readsUnblocked: make(chan struct{})}
+	// The contexts finishing and offered are one-time signals: each ends when its event happens.
 	s.finishing, s.finish = context.WithCancel(ctx)
 	s.finished = make(chan error, 1)
 	s.wake = make(chan struct{}, 1)
@@ -165,7 +166,7 @@ func (s *Service) anotherContinues(ctx context.Context) (continues bool, failure
 	const oldAndTwoNew = 3
 	seen := map[uint64]bool{}
 	reported := ""
-	for ok := true; ok && !s.leased.Load(); ok = ticks.Sleep(ctx, time.Second/2) {
+	for !s.leased.Load() {
 		status, _ := s.store.Client.Status(ctx) // after an error it has no jobs, and the loop asks again
 		for _, j := range status.Jobs {
 			if j.Job == client.BackupJob && j.Heartbeat != 0 {
@@ -173,13 +174,15 @@ func (s *Service) anotherContinues(ctx context.Context) (continues bool, failure
 				reported = j.Error
 			}
 		}
-		if len(seen) < oldAndTwoNew {
-			continue
+		if len(seen) >= oldAndTwoNew {
+			if reported != "" {
+				failure = errors.New("another gateway continues the backup, but reports an error: " + reported)
+			}
+			return true, failure
 		}
-		if reported != "" {
-			failure = errors.New("another gateway continues the backup, but reports an error: " + reported)
+		if !ticks.Sleep(ctx, time.Second/2) {
+			break
 		}
-		return true, failure
 	}
 	return false, nil
 }
@@ -196,12 +199,15 @@ func (s *Service) backUp(ctx context.Context) error {
 	s.leased.Store(true)
 	defer s.writer.Store(nil)
 	defer s.stopCheck()
-	defer s.startHeartbeats(ctx)()
+	stopHeartbeats := s.startHeartbeats(ctx)
+	defer stopHeartbeats()
 	// The regular rounds end when Shutdown asks for the final one.
 	regular, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(s.finishing, cancel)()
-	for pause := time.Duration(0); s.awaitRound(regular, pause) && ctx.Err() == nil; {
+	unregister := context.AfterFunc(s.finishing, cancel)
+	defer unregister()
+	var pause time.Duration // none before the first round
+	for s.awaitRound(regular, pause) && ctx.Err() == nil {
 		began := time.Now()
 		err := s.step(ctx, regular)
 		if regular.Err() != nil {
@@ -319,13 +325,13 @@ func (s *Service) round(ctx context.Context, w *Writer) error {
 	if errors.Is(err, backend.ErrDamaged) {
 		s.noteDamage()
 	}
-	// sinceListing is 0 if confirmFiles has just listed the repository. At a stop, it gives up a listing that is too
-	// slow.
+	// In the final round, confirmFiles gives up a slow listing. Only a complete listing resets sinceListing.
 	stopsUnlisted := w.finalRound && w.sinceListing > 0
 	if err == nil && stopsUnlisted {
 		s.log.Warn().Msg(`the backup is too large to be listed at a stop; "ozone backup verify" checks its older files`)
 	}
-	return cmp.Or(err, w.confirmNewest())
+	newestErr := w.confirmNewest()
+	return cmp.Or(err, newestErr)
 }
 
 func (s *Service) noteDamage() {

@@ -37,7 +37,9 @@ func (w *Writer) verifySuspectPacks(ctx context.Context) error {
 		return nil
 	}
 	c := w.store.Client
-	if err := cmp.Or(c.MissingObjects(ctx, note), c.MissingPastVersions(ctx, note)); err != nil {
+	objectsErr := c.MissingObjects(ctx, note)
+	pastErr := c.MissingPastVersions(ctx, note)
+	if err := cmp.Or(objectsErr, pastErr); err != nil {
 		return err
 	}
 	damaged, err := verifyFiles(ctx, w.repo, slices.Collect(maps.Keys(suspects)), func(int) {})
@@ -112,7 +114,8 @@ func verifyFiles(ctx context.Context, repo *backend.Backend, files []*backuppb.P
 			return err
 		})
 	}
-	return damaged, g.Wait()
+	err := g.Wait()
+	return damaged, err
 }
 
 // Verdict says which points can be restored.
@@ -154,7 +157,7 @@ func Verify(ctx context.Context, repo *backend.Backend, points []Point,
 		} else if err != nil {
 			return v, err
 		}
-		if l == nil {
+		if l == nil { // even the base is damaged; otherwise l has the points before the damage
 			continue
 		}
 		var unread []*backuppb.Pack
@@ -167,7 +170,10 @@ func Verify(ctx context.Context, repo *backend.Backend, points []Point,
 				damaged[f.Name] = fmt.Errorf("%s/%s is %w", repo, f.Name, backend.ErrDamaged)
 			}
 		}
-		found, err := verifyFiles(ctx, repo, unread, func(n int) { v.Bytes += uint64(n); progress(n) })
+		found, err := verifyFiles(ctx, repo, unread, func(n int) {
+			v.Bytes += uint64(n)
+			progress(n)
+		})
 		if err != nil {
 			return v, err
 		}

@@ -130,16 +130,21 @@ func NewWriter(ctx context.Context, store Store, repo *backend.Backend, cfg Conf
 	if newest != nil {
 		w.continueFrom(newest, cfg)
 	}
-	if state, err := store.Client.BackupState(ctx, &ompb.GetBackupState{}); err != nil {
+	state, err := store.Client.BackupState(ctx, &ompb.GetBackupState{})
+	if err != nil {
 		return nil, err
-	} else if state.Checking || lacksAfterRestore(state) {
+	}
+	if state.Checking || lacksAfterRestore(state) {
 		w.completeUpTo = time.Time{} // the restore may have found damage in that point
 	}
 	if err := w.loadProgress(ctx); err != nil {
 		return nil, err
 	}
-	// Forget the packs that the repository has lost, so that their blocks are sent again. err is returned at the end.
+	// Forget the packs that the repository has lost, so that their blocks are sent again.
 	files, err := repo.List(ctx, packsFolder)
+	if err := backend.UnlessHidden(err); err != nil {
+		return nil, err
+	}
 	missing := func(p *backuppb.Pack) bool { return !files.Has(p.Name, p.Size) }
 	w.catalog = w.catalog.without(missing)
 	if newest != nil && slices.ContainsFunc(newest.Packs(), missing) {
@@ -147,7 +152,7 @@ func NewWriter(ctx context.Context, store Store, repo *backend.Backend, cfg Conf
 		w.pointDamaged = true
 	}
 	w.packs.Store(new(w.catalog.packs))
-	return w, backend.UnlessHidden(err)
+	return w, nil
 }
 
 // continueFrom takes over the packs and the state of the newest point in the repository.
@@ -221,8 +226,9 @@ func (w *Writer) Progress() (sent, needed uint64) { return w.sent.Load(), w.need
 // it makes no request to an S3 repository. After an error, the next round does not send the same blocks again. With
 // acceptLost it also makes a point if the store cannot read some blocks, and then returns ErrIncomplete.
 //
-// Invariant: a point is written only after all other blocks that have a reference at its index are in its packs. om
-// lists them from the same view from which it takes the metadata, so a block that vanishes makes the round fail.
+// Invariant: a point is written only after its packs have every block that is referenced at its index, except those
+// accepted as lost. om takes the list of blocks and the metadata from one view, so a block that vanishes makes the
+// round fail.
 func (w *Writer) Round(ctx context.Context, acceptLost bool) error {
 	err := w.tryRound(ctx, acceptLost)
 	if !backend.IsFull(err) {
@@ -326,7 +332,7 @@ func (w *Writer) withChanges(ctx context.Context,
 	f func(ombackup.Header, []ombackup.BlockPage, io.Reader) error) error {
 	asked := time.Now()
 	h, stream, err := w.fetch(ctx)
-	if stream == nil {
+	if stream == nil { // err is nil if nothing has changed
 		return err
 	}
 	defer stream.Close()
@@ -340,7 +346,8 @@ func (w *Writer) withChanges(ctx context.Context,
 		return err
 	}
 	isBase := h.After == 0
-	if w.dropRivalPacks(blocks) && !isBase {
+	droppedPacks := w.dropRivalPacks(blocks)
+	if droppedPacks && !isBase {
 		return errOvertaken // only a base can do without a pack
 	}
 	return f(h, blocks, in)
@@ -480,8 +487,8 @@ func (w *Writer) commit(ctx context.Context, point Point, file *backuppb.Point) 
 
 // fetch asks for the changes since the last point, or for a base if one is due. om may answer with a base anyway.
 func (w *Writer) fetch(ctx context.Context) (h ombackup.Header, stream io.ReadCloser, err error) {
-	oms, acknowledged, led := ombackup.Sources(ctx, w.store.OMs)
-	if !led {
+	oms, acknowledged, hasLeader := ombackup.Sources(ctx, w.store.OMs)
+	if !hasLeader {
 		return h, nil, errors.New("no metadata server leads")
 	}
 	want := &ompb.GetBackup{WithBlocks: true, AtLeast: acknowledged, ExcludedBuckets: w.exclude}
@@ -561,10 +568,14 @@ func (w *Writer) writeMetadata(ctx context.Context, p Point, file *backuppb.Poin
 	if err != nil {
 		return 0, err
 	}
-	_, err = io.Copy(z, from)
+	_, copyErr := io.Copy(z, from)
+	closeErr := z.Close()
+	if err := cmp.Or(copyErr, closeErr); err != nil {
+		return out.size, err
+	}
 	// The bytes that have not filled a file remain in MetadataEnd. A short rest stays there, inside the point's own
 	// file.
-	if err = cmp.Or(err, z.Close()); err == nil && len(file.MetadataEnd) > metadataInPoint {
+	if len(file.MetadataEnd) > metadataInPoint {
 		err = out.flush()
 	}
 	return out.size, err

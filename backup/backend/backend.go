@@ -221,7 +221,8 @@ func (be *Backend) read(ctx context.Context, name string, size int64,
 	// The file is to blame only if the repository itself is still there.
 	if err := be.checkThere(ctx); err != nil {
 		return nil, err
-	} else if failure != nil {
+	}
+	if failure != nil { // a refusal
 		return nil, be.explain("read", name, fmt.Errorf("%w: %w", ErrRefused, failure))
 	}
 	return nil, fmt.Errorf("%s/%s is %w", be, name, ErrDamaged)
@@ -231,14 +232,18 @@ func (be *Backend) read(ctx context.Context, name string, size int64,
 func (be *Backend) readSegments(ctx context.Context, name, id string, size, first, end int64) ([]byte, error) {
 	off := first * sealedSegment
 	n := min(end*sealedSegment, sealedSize(size)) - off
-	// n is not positive if the version ends before the first segment. Such a version, like a missing one, is damaged.
-	for i := 0; i < len(be.keys) && n > 0; i++ {
+	if n <= 0 { // the version ends before the first segment
+		return nil, ErrDamaged
+	}
+	for _, key := range be.keys {
 		// The bytes are fetched again for each key, because unseal overwrites them.
 		sealed, err := be.files.get(ctx, name, id, off, n)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
-		if data, ok := unseal(fileCipher(be.keys[i], name), sealed, first, size); ok && int64(len(sealed)) == n {
+		isComplete := int64(len(sealed)) == n // a missing or truncated version counts as damaged
+		data, ok := unseal(fileCipher(key, name), sealed, first, size)
+		if ok && isComplete {
 			return data, nil
 		}
 	}

@@ -183,7 +183,8 @@ func (b *s3Bucket) folders(ctx context.Context, parent string) (names []string, 
 	return names, ctx.Err()
 }
 
-// hasKey reports whether a key outside the prefix has a version or a delete marker. The bucket may refuse to tell.
+// hasKey reports whether a key outside the prefix has a version or a delete marker. If the bucket refuses to list
+// versions or cannot do so, the result is false.
 func (b *s3Bucket) hasKey(ctx context.Context, key string) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -207,10 +208,15 @@ func (b *s3Bucket) remove(ctx context.Context, name string) error {
 			ids = append(ids, v.VersionID)
 		}
 	})
-	for i := 0; i < len(ids) && err == nil; i++ {
-		err = b.removeVersion(ctx, version{name: name, id: ids[i]})
+	if err != nil {
+		return err
 	}
-	return err
+	for _, id := range ids {
+		if err := b.removeVersion(ctx, version{name: name, id: id}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (b *s3Bucket) removeVersion(ctx context.Context, v version) error {
@@ -241,7 +247,8 @@ func (b *s3Bucket) lock(ctx context.Context, v version, until time.Time) error {
 	if err == nil {
 		return nil
 	}
-	// The bucket has refused. The lock that the version already has may be the reason.
+	// The bucket has refused. The lock that the version already has may be the reason. If that lock cannot be read,
+	// both results are nil, and the refusal is returned.
 	mode, lockedUntil, _ := b.s3.GetObjectRetention(ctx, b.bucket, b.prefix+v.name, v.id)
 	isGovernance := mode != nil && *mode == minio.Governance
 	// If our access key may bypass a GOVERNANCE lock, it could also delete the version. So the mode must change.
@@ -265,7 +272,10 @@ func (be *Backend) isLockedAt(ctx context.Context, v version, at time.Time) bool
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	mode, until, _ := b.s3.GetObjectRetention(ctx, b.bucket, b.prefix+v.name, v.id)
+	mode, until, err := b.s3.GetObjectRetention(ctx, b.bucket, b.prefix+v.name, v.id)
+	if err != nil {
+		return false
+	}
 	if mode == nil || until == nil {
 		return false
 	}

@@ -36,11 +36,13 @@ func (be *Backend) ChangePassword(ctx context.Context, password string,
 		return false, err
 	}
 	locks, err := be.HasLocks(ctx)
-	if locks {
-		err = be.LockKey(ctx, lockUntil)
-	}
 	if err != nil {
 		return false, err
+	}
+	if locks {
+		if err := be.LockKey(ctx, lockUntil); err != nil {
+			return false, err
+		}
 	}
 	locked, err := be.removeReplacedKeys(ctx)
 	return len(locked) > 0, err

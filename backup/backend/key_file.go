@@ -63,7 +63,7 @@ func (be *Backend) keyFiles(ctx context.Context, most int) (contents map[version
 // backup with the same password, or if two writers have begun the backup at the same time.
 // It stores the keys in be.keys. most is how many versions of each key file it tries at first.
 func (be *Backend) readKeys(ctx context.Context, password string, most int) error {
-	contents, err := be.keyFiles(ctx, most)
+	contents, err := be.keyFiles(ctx, most) // an unreadable file matters only if no other one yields a key
 	if len(contents) == 0 {
 		return cmp.Or(err, fs.ErrNotExist)
 	}
@@ -133,8 +133,8 @@ func (be *Backend) writeKey(ctx context.Context, names ...string) error {
 		}
 		var until time.Time
 		if locks {
-			// The bucket's default lock may have a mode that can be lifted. This one bridges the time until the next
-			// base extends it.
+			// The file gets its own lock, because the bucket's default lock may have a mode that can be lifted.
+			// The next base extends the file's lock.
 			until = time.Now().Add(7 * 24 * time.Hour)
 		}
 		if _, err := be.files.put(ctx, name, be.keyFile, until); err != nil {
@@ -149,7 +149,7 @@ func (be *Backend) badKeys(ctx context.Context) (bad []string, empty bool, err e
 	bad = []string{keyFile, keyCopy}
 	// Widen the search until both files are found, or all their versions have been read.
 	for most := likelyKeys; ; most *= 8 {
-		contents, err := be.keyFiles(ctx, most)
+		contents, readErr := be.keyFiles(ctx, most) // readErr matters only if a file has no good version
 		for v, content := range contents {
 			if bytes.Equal(content, be.keyFile) {
 				bad = slices.DeleteFunc(bad, func(name string) bool { return name == v.name })
@@ -157,8 +157,9 @@ func (be *Backend) badKeys(ctx context.Context) (bad []string, empty bool, err e
 		}
 		if len(bad) == 0 {
 			return nil, false, nil
-		} else if len(contents) < most {
-			return bad, len(contents) == 0, be.explain("read", keyFile, err)
+		}
+		if len(contents) < most { // the limit has left out no version
+			return bad, len(contents) == 0, be.explain("read", keyFile, readErr)
 		}
 	}
 }
@@ -205,19 +206,21 @@ func (be *Backend) MendKey(ctx context.Context, witness string) (mended []string
 	} else {
 		err = be.Probe(ctx)
 	}
-	// Key files also differ from ours after a change of the password, and must not be overwritten then.
-	if err == nil && len(bad) > 0 {
-		err = be.checkPassword(ctx)
-	}
 	if err != nil {
 		return nil, err
+	}
+	// Key files also differ from ours after a change of the password, and must not be overwritten then.
+	if len(bad) > 0 {
+		if err := be.checkPassword(ctx); err != nil {
+			return nil, err
+		}
 	}
 	return bad, be.writeKey(ctx, bad...)
 }
 
 // LockKey extends the locks of the key files until a time. To keep extensions rare, it skips a file whose lock
 // already covers three quarters of the time from now until then. Key files with earlier passwords get no extension,
-// and are deleted once their locks have ended.
+// and are deleted once their locks have ended. It tries each listed file even after an error, and returns the first.
 func (be *Backend) LockKey(ctx context.Context, until time.Time) error {
 	replaced, err := be.removeReplacedKeys(ctx)
 	if err != nil {

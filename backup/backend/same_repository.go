@@ -49,8 +49,10 @@ func (be *Backend) CheckSame(ctx context.Context) error {
 	if errors.Is(err, ErrSwapped) && !be.OnDisk() {
 		// If the bucket was emptied during a round, it now has new packs but no key file. It could neither be opened
 		// nor take a new backup, so the key files are written again.
-		if bad, empty, failure := be.badKeys(ctx); empty && failure == nil {
-			return cmp.Or(be.writeKey(ctx, bad...), err)
+		bad, empty, readErr := be.badKeys(ctx)
+		if readErr == nil && empty {
+			writeErr := be.writeKey(ctx, bad...)
+			return cmp.Or(writeErr, err)
 		}
 	}
 	be.written.mu.Lock()

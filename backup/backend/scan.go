@@ -30,9 +30,11 @@ func (r *segmentReader) Read(to []byte) (n int, err error) {
 			return 0, io.EOF
 		}
 		end := min(r.next+scanSegments, r.count)
-		if r.rest, err = r.fetch(r.next, end); err == io.EOF { // of a connection, which is not the end of the file
+		r.rest, err = r.fetch(r.next, end)
+		if err == io.EOF { // a connection has ended, but the file has not
 			return 0, io.ErrUnexpectedEOF
-		} else if err != nil {
+		}
+		if err != nil {
 			return 0, err
 		}
 		r.next = end

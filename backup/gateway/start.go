@@ -47,7 +47,8 @@ type Service struct {
 	Backup *backup.Service
 }
 
-// Start starts the backup, which has the objects of a store that is being restored, and then the S3 server.
+// Start starts the backup service, and then the S3 server. The order matters during a restore, when objects are read
+// from the backup.
 func Start(cfg Config, peers Peers, log zerolog.Logger) (*Service, error) {
 	settings := cfg.Backup
 	settings.Network = cfg.Network

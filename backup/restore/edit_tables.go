@@ -147,7 +147,8 @@ func (e *edit) moveToBackup(tx *table.Txn, c *ompb.ContainerInfo) {
 	c.Encoding = nil
 	c.UsedBytes = 0
 	c.Blocks = 0
-	if e.fitRedundancy(&c.Replication, &c.Scheme) {
+	lowered := e.fitRedundancy(&c.Replication, &c.Scheme)
+	if lowered {
 		c.FixedScheme = false
 	}
 	c.Replication = e.liftForcedSingleCopy(c.Replication)

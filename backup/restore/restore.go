@@ -54,8 +54,8 @@ type Result struct {
 // from the backup. It refuses a point that lacks blocks or keys, unless o.Incomplete is set. After a failure, the
 // directory is empty.
 func Restore(ctx context.Context, repo *backend.Backend, point *backup.Loaded, o Options) (Result, error) {
-	files, hidden := repo.List(ctx, "packs/")
-	if err := backend.UnlessHidden(hidden); err != nil {
+	files, listErr := repo.List(ctx, "packs/")
+	if err := backend.UnlessHidden(listErr); err != nil {
 		return Result{}, err
 	}
 	var present []*backuppb.Pack
@@ -64,8 +64,8 @@ func Restore(ctx context.Context, repo *backend.Backend, point *backup.Loaded, o
 	for _, p := range point.Packs() {
 		if files.Has(p.Name, p.Size) {
 			present = append(present, p)
-		} else if hidden != nil {
-			why = hidden.Error()
+		} else if listErr != nil { // ErrHidden: the listing may have left the pack out
+			why = listErr.Error()
 		} else {
 			why = fmt.Sprintf("files such as %s/%s are missing or have the wrong size", repo, p.Name)
 		}

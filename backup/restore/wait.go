@@ -85,8 +85,13 @@ func (w *spaceWatch) check(ctx context.Context, c statusSource, left uint64) err
 // awaitChecks returns when om knows which blocks are missing. After a start or an election it has to find out again.
 func awaitChecks(ctx context.Context, notices io.Writer, c *client.Client) (waited bool, err error) {
 	for polls := 0; ; polls++ {
-		if state, err := c.BackupState(ctx, &ompb.GetBackupState{}); err != nil || !state.Checking {
-			return polls > 0, err
+		waited = polls > 0
+		state, err := c.BackupState(ctx, &ompb.GetBackupState{})
+		if err != nil {
+			return waited, err
+		}
+		if !state.Checking {
+			return waited, nil
 		}
 		if polls == 20 { // after ten seconds; a short wait needs no notice
 			_, _ = fmt.Fprintln(notices, "Waiting until all datanodes have compared their blocks with the metadata.")
@@ -112,11 +117,14 @@ func awaitCopies(ctx context.Context, notices io.Writer, c statusSource) error {
 	incompleteBefore := uint64(0)
 	for polls := 0; ; polls++ {
 		status, err := c.Status(ctx)
+		if err != nil {
+			return err
+		}
 		incomplete := status.Safety.IncompleteContainers
 		allConfirmed := incomplete == 0 && !status.Safety.Unknown
 		switch {
-		case err != nil || allConfirmed:
-			return err
+		case allConfirmed:
+			return nil
 		case status.Copies > 0 || incomplete != incompleteBefore: // Copies counts the running copy jobs
 			lastProgress = time.Now()
 			incompleteBefore = incomplete
@@ -172,8 +180,12 @@ func checkKeys(ctx context.Context, c *client.Client) error {
 	failures, err := c.UnusableKeys(ctx)
 	if errors.Is(err, keytrial.ErrNoGateway) {
 		return ozerr.New(ozerr.Unavailable, "%v: start a gateway, and repeat this command", err)
-	} else if len(failures) == 0 {
+	}
+	if err != nil {
 		return err
+	}
+	if len(failures) == 0 {
+		return nil
 	}
 	advice := "Add the key to OZONE_SSE_KEYS or to the key file and restart the gateway"
 	if failures[0].Key.InVault() {
