@@ -43,15 +43,19 @@ store deletes no bytes until a check finds none.
 			if err != nil {
 				return err
 			}
-			if j := checkJSONOf(report); asJSON {
-				err = cli.PrintJSON(s.Out, j)
+			shown := checkJSONOf(report)
+			if asJSON {
+				err = cli.PrintJSON(s.Out, shown)
 			} else {
-				err = printCheck(s.Out, j)
+				err = printCheck(s.Out, shown)
 			}
-			if err == nil && !report.Passed {
-				err = ozerr.New("CHECK_FAILED", "the check has failed; docs/guides/check.md says what to do")
+			if err != nil {
+				return err
 			}
-			return err
+			if !report.Passed {
+				return ozerr.New("CHECK_FAILED", "the check has failed; docs/guides/check.md says what to do")
+			}
+			return nil
 		}),
 	}
 	f := cmd.Flags()

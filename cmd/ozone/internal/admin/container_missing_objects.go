@@ -25,12 +25,12 @@ type missingObject struct {
 	Datanodes []string `json:"datanodes,omitempty"`
 }
 
-// missingObjects collects the unreadable objects that the listing "each" yields. Unless all is set, it stops after
-// maxMissing of them, and says so on notes.
-func missingObjects(ctx context.Context, all bool, each func(context.Context, func(client.MissingObject) error) error,
+// missingObjects collects the unreadable objects that walk yields. Unless all is set, it stops after
+// maxMissing of them, and prints a hint to notes.
+func missingObjects(ctx context.Context, all bool, walk func(context.Context, func(client.MissingObject) error) error,
 	notes io.Writer) ([]missingObject, error) {
 	list := []missingObject{}
-	err := each(ctx, func(o client.MissingObject) error {
+	err := walk(ctx, func(o client.MissingObject) error {
 		if !all && len(list) == maxMissing {
 			return cli.ErrEnough
 		}

@@ -98,14 +98,12 @@ func shareOf(bytes, capacity uint64) float64 {
 
 func usageText(n client.NodeInfo) string {
 	size := func(bytes uint64) string { return fmt.Sprintf("%d B (%s)", bytes, humanize.IBytes(bytes)) }
-	return fmt.Sprintf(`%-16s : %s
-%-16s : %s (%s)
-%-16s : %s
-%-16s : %s
-%-16s : %s
-%-16s : %.2f%%
-%-16s : %d
-
-`, "UUID", n.ID, "Host", n.Host, n.Address, "Capacity", size(n.Capacity), "Ozone Used", size(n.Used),
-		"Remaining", size(n.Remaining), "Ozone Used %", 100*usedShare(n), "Container(s)", n.Containers)
+	line := func(label string, value any) string { return fmt.Sprintf("%-16s : %v\n", label, value) }
+	return line("UUID", n.ID) +
+		line("Host", n.Host+" ("+n.Address+")") +
+		line("Capacity", size(n.Capacity)) +
+		line("Ozone Used", size(n.Used)) +
+		line("Remaining", size(n.Remaining)) +
+		line("Ozone Used %", fmt.Sprintf("%.2f%%", 100*usedShare(n))) +
+		line("Container(s)", n.Containers) + "\n"
 }

@@ -185,9 +185,9 @@ func awaitDatanode(ctx context.Context, c cli.Cluster, folder string) {
 	ctx, cancel := context.WithTimeout(ctx, firstReportTimeout)
 	defer cancel()
 	// The datanode reports its own directory, which is directly below the folder of the disk.
-	isInFolder := func(d client.DiskInfo) bool { return filepath.Dir(d.Path) == folder && d.Capacity > 0 }
+	isAddedDiskWithSize := func(d client.DiskInfo) bool { return filepath.Dir(d.Path) == folder && d.Capacity > 0 }
 	hasReported := func(n client.NodeInfo) bool {
-		return n.Health == "HEALTHY" && slices.ContainsFunc(n.Disks, isInFolder)
+		return n.Health == "HEALTHY" && slices.ContainsFunc(n.Disks, isAddedDiskWithSize)
 	}
 	for {
 		nodes, err := c.ListNodes(ctx)
@@ -217,16 +217,17 @@ func smallDiskWarning(folder string, before, after uint64) string {
 // unfinishedWork says what goes on after a change of the disks, which the table of the disks does not show.
 // removed says that the command has removed or replaced a disk.
 func unfinishedWork(status client.ClusterStatus, removed bool) string {
-	// A leaving disk with an id still works, and its data are being moved. If a removal has left no such disk, the
-	// removed one was lost.
+	// A leaving disk with an id still works, and its data are being moved.
 	isBeingEmptied := func(d client.StoreDisk) bool { return d.State == client.DiskLeaving && d.ID != "" }
 	if slices.ContainsFunc(status.Disks, isBeingEmptied) {
 		return "Keep a leaving disk until \"ozone admin disk list\" says that it was removed.\n" +
 			"That needs space on the other disks: see \"ozone admin status\".\n\n"
-	} else if removed {
+	}
+	if removed { // no disk is being emptied, so the removed one was lost
 		return "The data of a lost disk are rebuilt in the background. Keep the old disk, and take no other disk " +
 			"away,\nuntil \"ozone admin status --check\" succeeds.\n\n"
-	} else if status.Safety.IncompleteContainers > 0 { // also the third copies after a disk was added to a mirror
+	}
+	if status.Safety.IncompleteContainers > 0 { // also the third copies after a disk was added to a mirror
 		return "Missing copies are rebuilt in the background. Take no disk away, and keep any old disk,\n" +
 			"until \"ozone admin status --check\" succeeds.\n\n"
 	}
@@ -270,12 +271,13 @@ If the others can be mounted again, do that instead: changes that only they have
 				lost, err = disks.Recover(cmd.Context(), o, metadata)
 				return err
 			})
-			if err == nil {
-				fmt.Fprintf(s.Out, "Disks given up: %s (named by the folders where they were last seen). "+
-					"Start the server as before; \"ozone admin status\" then says what is missing.\n",
-					cmp.Or(strings.Join(lost, " "), "none"))
+			if err != nil {
+				return err
 			}
-			return err
+			fmt.Fprintf(s.Out, "Disks given up: %s (named by the folders where they were last seen). "+
+				"Start the server as before; \"ozone admin status\" then says what is missing.\n",
+				cmp.Or(strings.Join(lost, " "), "none"))
+			return nil
 		},
 	}
 	cmd.Flags().StringVar(&metadata, "metadata", "", "take the metadata from this restored `directory`")

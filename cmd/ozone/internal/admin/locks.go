@@ -37,8 +37,11 @@ func newLocksListCommand(s *cli.Session) *cobra.Command {
 		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {
 			// Without a user or an access key, a release only counts.
 			versions, err := releaseEverywhere(ctx, s.Out, c, client.ReleaseOptions{})
-			if err != nil || versions > 0 {
+			if err != nil {
 				return err
+			}
+			if versions > 0 { // releaseEverywhere has printed the list
+				return nil
 			}
 			return s.Printf("No locks were changed during the last day.\n")
 		}),
@@ -106,10 +109,12 @@ Older locks and those of other keys stay. Nothing is deleted. Disable the key fi
 // setPeriod limits a release to the values of --since and --until, which may be "".
 func setPeriod(o *client.ReleaseOptions, since, until string) (err error) {
 	if since != "" {
-		o.Since, err = parseSince(since)
+		if o.Since, err = parseSince(since); err != nil {
+			return err
+		}
 	}
-	if err != nil || until == "" {
-		return err
+	if until == "" {
+		return nil
 	}
 	end, ok := sh.ParseTime(until, time.Now())
 	isValid := ok && end.Unix() > 0
@@ -128,6 +133,7 @@ func setPeriod(o *client.ReleaseOptions, since, until string) (err error) {
 // buckets, and returns the first error.
 func releaseEverywhere(ctx context.Context, out io.Writer, c cli.Cluster,
 	o client.ReleaseOptions) (versions uint64, err error) {
+	// If only the deleted buckets cannot be listed, the present ones come with the error, and are still processed.
 	buckets, err := presentAndDeletedBuckets(ctx, c)
 	for _, b := range buckets {
 		ref := client.S3Bucket(b.Name)

@@ -76,11 +76,13 @@ func awaitOKToStop(ctx context.Context, c cli.Cluster, names []string, progress 
 	var shown []string
 	for {
 		answer, err := c.OKToStop(ctx, names...)
-		noAnswer := errors.Is(err, ozerr.Unavailable) || errors.Is(err, ozerr.Timeout)
-		if noAnswer || errors.Is(err, ozerr.NotLeader) {
+		switch {
+		case errors.Is(err, ozerr.Unavailable), errors.Is(err, ozerr.Timeout), errors.Is(err, ozerr.NotLeader):
 			answer.Reasons = []string{err.Error()}
-		} else if err != nil || answer.OK {
+		case err != nil:
 			return answer, err
+		case answer.OK:
+			return answer, nil
 		}
 		if !slices.Equal(shown, answer.Reasons) {
 			shown = answer.Reasons

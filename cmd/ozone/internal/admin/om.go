@@ -59,13 +59,17 @@ func addServiceID(s *cli.Session, cmd *cobra.Command) {
 		if err != nil {
 			return err
 		}
-		own, err := c.Service()
-		if err == nil && own == "" {
-			err = fmt.Errorf("no service is configured, so leave it out: %q", cmd.CommandPath())
-		} else if err == nil && own != id {
-			err = fmt.Errorf("the configured service is %q", own)
+		invalid := func(why error) error { return ozerr.Wrap(ozerr.InvalidArgument, why, "--service-id %s", id) }
+		configured, err := c.Service()
+		switch {
+		case err != nil:
+			return invalid(err)
+		case configured == "":
+			return invalid(fmt.Errorf("no service is configured, so leave it out: %q", cmd.CommandPath()))
+		case configured != id:
+			return invalid(fmt.Errorf("the configured service is %q", configured))
 		}
-		return ozerr.Wrap(ozerr.InvalidArgument, err, "--service-id %s", id) // nil if err is nil
+		return nil
 	}
 }
 
@@ -89,7 +93,8 @@ Clients follow the leader, but an S3 request may get a 503 meanwhile and must th
 				if node != "" {
 					to = " to " + node
 				}
-				return s.PrintIfOK(c.TransferLeadership(ctx, node), "Transfer leadership successfully%s.\n", to)
+				err := c.TransferLeadership(ctx, node)
+				return s.PrintIfOK(err, "Transfer leadership successfully%s.\n", to)
 			})
 		},
 	}
@@ -141,5 +146,6 @@ func runOMDecommission(ctx context.Context, s *cli.Session, node, host string, c
 			return err
 		}
 	}
-	return s.PrintIfOK(c.RemoveOM(ctx, node), "Successfully decommissioned OM %s\n", node)
+	err = c.RemoveOM(ctx, node)
+	return s.PrintIfOK(err, "Successfully decommissioned OM %s\n", node)
 }

@@ -32,7 +32,8 @@ objects' bytes are not in it: they are on the datanodes.
 			if err != nil {
 				return err
 			}
-			return errors.Join(backupOM(cmd.Context(), s, oms, args[0]), oms.Close())
+			err = backupOM(cmd.Context(), s, oms, args[0])
+			return errors.Join(err, oms.Close())
 		},
 	}
 }

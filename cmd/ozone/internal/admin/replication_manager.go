@@ -21,7 +21,10 @@ leader starts it again.
 				if dryRun {
 					return printPlan(ctx, c, nil, s.Out)
 				}
-				return s.PrintIfOK(c.RunReplication(ctx, start), "%s\n", confirmation)
+				if err := c.RunReplication(ctx, start); err != nil {
+					return err
+				}
+				return s.Printf("%s\n", confirmation)
 			}),
 		}
 	}
@@ -32,11 +35,14 @@ leader starts it again.
   ozone admin replicationmanager status`,
 		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {
 			r, err := c.Replication(ctx)
+			if err != nil {
+				return err
+			}
 			state := "Not Running"
 			if r.Running {
 				state = "Running"
 			}
-			return s.PrintIfOK(err, "ReplicationManager is %s.\n", state)
+			return s.Printf("ReplicationManager is %s.\n", state)
 		}),
 	}
 	start := newStartOrStop("start", "Start the replication manager", "Starting ReplicationManager...", true)

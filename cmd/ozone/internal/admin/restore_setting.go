@@ -23,7 +23,8 @@ func newRestoreSettingCommand(s *cli.Session) *cobra.Command {
 			if err != nil {
 				return cli.Usagef("%q is not the number of a change", args[2])
 			}
-			return s.PrintIfOK(c.RestoreSetting(ctx, client.S3Bucket(args[0]), args[1], change), "Restored.\n")
+			err = c.RestoreSetting(ctx, client.S3Bucket(args[0]), args[1], change)
+			return s.PrintIfOK(err, "Restored.\n")
 		}),
 	}
 }

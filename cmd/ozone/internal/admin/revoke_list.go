@@ -38,6 +38,7 @@ func (r *revocation) list(ctx context.Context) ([]compromise.Finding, error) {
 // search returns the thief's changes in IAM and in all buckets. A failure in one bucket does not end the search.
 func (r *revocation) search(ctx context.Context, plan *compromise.Plan, withLocks bool) ([]compromise.Finding, error) {
 	found := plan.InIAM()
+	// A failed listing may still return the present buckets. They are searched, and err collects all failures.
 	buckets, err := presentAndDeletedBuckets(ctx, r.c)
 	for _, b := range buckets {
 		var locks []compromise.Finding
@@ -80,7 +81,7 @@ func (r *revocation) locksUntil(ctx context.Context, b client.Bucket,
 	o := client.ReleaseOptions{Since: r.since, Until: end, DeletedID: deletedID(b)}
 	// Without a user or an access key in o, ReleaseLocks releases nothing, and only counts for each credential.
 	locks, err := r.c.ReleaseLocks(ctx, client.S3Bucket(b.Name), o)
-	for _, n := range locks.Counts {
+	for _, n := range locks.Counts { // after an error, these are the counts so far
 		if !r.plan.HasUsed(n.User, n.AccessKey) || !r.plan.UsedUntil(n.User, n.AccessKey).Equal(end) {
 			continue
 		}
@@ -107,6 +108,7 @@ func (r *revocation) earlierChanges(ctx context.Context) ([]compromise.Finding, 
 		return nil, err
 	}
 	const withLocks = false
+	// The search goes on after a failure in one bucket, so its findings count even with an error.
 	found, err := r.search(ctx, whole, withLocks)
 	count := len(whole.Steps) + len(onlyToRevert(found))
 	if count == 0 {

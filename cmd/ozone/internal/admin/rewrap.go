@@ -36,7 +36,8 @@ command and run it again. At the end, it says what still needs each encryption k
 				// All three steps run even if one fails, and the first error is returned.
 				secretsErr := resealSecrets(ctx, s, c)
 				uses, err = rewrapDataKeys(ctx, s, c, uses)
-				err = cmp.Or(secretsErr, err, checkAllReplaced(ctx, c, uses, keep))
+				checkErr := checkAllReplaced(ctx, c, uses, keep)
+				err = cmp.Or(secretsErr, err, checkErr)
 			}
 			for _, line := range uses.GetDescriptions() {
 				fmt.Fprintln(s.Out, line)
@@ -82,8 +83,11 @@ func rewrapDataKeys(ctx context.Context, s *cli.Session, c cli.Cluster, before *
 // remove. keep has the ids of old keys that are meant to stay.
 func checkAllReplaced(ctx context.Context, c cli.Cluster, uses *ompb.KeyUses, keep []string) error {
 	gateways, err := c.RunningGateways(ctx)
-	if len(gateways) == 0 {
+	if err != nil {
 		return err
+	}
+	if len(gateways) == 0 {
+		return nil
 	}
 	var ids []string
 	// keys has "id:checksum" for each line of sse.key. One gateway is enough: a rewrap needs the same keys on all.

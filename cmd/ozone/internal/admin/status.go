@@ -34,7 +34,8 @@ a WARNING should be repaired soon.
 			if err != nil {
 				return err
 			}
-			switch j := statusJSONOf(status); {
+			j := statusJSONOf(status)
+			switch {
 			case !asJSON:
 				err = printStatus(s.Out, status)
 			case status.CheckFigures() != nil: // the metadata is not available, so the counts are unknown

@@ -84,7 +84,8 @@ func resume(ctx context.Context, s *cli.Session, c *client.Client, overwriteRepl
 			return err
 		}
 	}
-	if err := s.PrintIfOK(c.ResumeAfterRestore(ctx), "The store is not a trial any more.\n"); err != nil {
+	resumeErr := c.ResumeAfterRestore(ctx)
+	if err := s.PrintIfOK(resumeErr, "The store is not a trial any more.\n"); err != nil {
 		return err
 	}
 	return printUnverifiedReplicas(ctx, s, c)

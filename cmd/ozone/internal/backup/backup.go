@@ -47,8 +47,8 @@ func withCode(err error) error {
 	return &ozerr.Error{Code: ozerr.Unavailable, Message: err.Error(), Err: err}
 }
 
-// open opens a backup and lists its points, of which it must have one. If some may be hidden, it returns the others
-// with backend.ErrHidden.
+// open opens a backup and lists its restore points. It fails if there are none. If some may be hidden, it returns the
+// others with backend.ErrHidden.
 // Unless attacked is zero, everything that was stored after that time is ignored.
 func open(ctx context.Context, s *cli.Session, address string,
 	attacked time.Time) (*backend.Backend, []backup.Point, error) {
@@ -62,7 +62,8 @@ func open(ctx context.Context, s *cli.Session, address string,
 	}
 	where := cfg.BackendOptions(address)
 	where.Attacked = attacked
-	repo, err := backend.Open(ctx, where, false)
+	const create = false
+	repo, err := backend.Open(ctx, where, create)
 	if err != nil {
 		return nil, nil, withCode(err)
 	}
@@ -162,13 +163,15 @@ that you have removed the setting on purpose. It deletes nothing.
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return withStore(cmd.Context(), s, func(store backup.Store, _ string) error {
 				status, err := store.Client.Status(cmd.Context())
+				if err != nil {
+					return err
+				}
 				running := func(j client.JobStatus) bool { return j.Job == client.BackupJob && j.Running }
 				if slices.ContainsFunc(status.Jobs, running) {
 					return ozerr.New(ozerr.InvalidRequest,
 						"the backup still runs: first restart the store, or its gateways, without OZONE_BACKUP_TO")
-				} else if err == nil {
-					err = store.Client.ForgetBackup(cmd.Context())
 				}
+				err = store.Client.ForgetBackup(cmd.Context())
 				return s.PrintIfOK(err, "The store does not expect a continuous backup any more.\n")
 			})
 		},
@@ -229,8 +232,11 @@ func verifyKeys(ctx context.Context, s *cli.Session, repo *backend.Backend, v ba
 		}
 		// The keys in the backup are tried alone first, so that the user learns if the configured ones are needed too.
 		err = restore.TryKeys(ctx, repo, last, keyrings(last, nil))
-		if _, lacks := errors.AsType[*restore.MissingKeysError](err); lacks && noteFurtherKeys(s, last, configured) {
-			err = restore.TryKeys(ctx, repo, last, keyrings(last, configured))
+		if _, lacks := errors.AsType[*restore.MissingKeysError](err); lacks {
+			hasFurtherKeys := noteFurtherKeys(s, last, configured)
+			if hasFurtherKeys {
+				err = restore.TryKeys(ctx, repo, last, keyrings(last, configured))
+			}
 		}
 		if missing, ok := errors.AsType[*restore.MissingKeysError](err); ok {
 			return ozerr.New(ozerr.InvalidArgument, "all files are intact, but at least the restore point of %s lacks "+

@@ -146,13 +146,14 @@ func (r *restoring) keysDir() string {
 // choose returns the point that the options ask for.
 func (r *restoring) choose(ctx context.Context, address string) (*backend.Backend, *backup.Loaded, error) {
 	repo, points, err := open(ctx, r.Session, address, r.Attacked)
+	mayLackPoints := errors.Is(err, backend.ErrHidden)
 	switch {
-	case len(points) == 0 || backend.UnlessHidden(err) != nil:
+	case err != nil && !mayLackPoints, len(points) == 0: // without points, open always returns an error
 		return nil, nil, err
-	case err != nil && !r.Incomplete: // some points may be hidden
+	case mayLackPoints && !r.Incomplete:
 		return nil, nil, withCode(fmt.Errorf(
 			"%w. --incomplete uses the restore points that are left", errors.Unwrap(err)))
-	case err != nil:
+	case mayLackPoints:
 		fmt.Fprintf(r.Err, "Warning: %v.\n", errors.Unwrap(err))
 	}
 	r.Points = points
@@ -205,15 +206,16 @@ func (r *restoring) restore(ctx context.Context, repo *backend.Backend,
 		r.Dir = filepath.Join(r.folders[0], "om")
 	}
 	ignored := []string{"lost+found"}
-	if raftnode.CheckNotRestoring(r.Dir) != nil { // this is a second attempt
+	isSecondAttempt := raftnode.CheckNotRestoring(r.Dir) != nil
+	if isSecondAttempt { // the first one may have left these files
 		ignored = append(ignored, "om", raftnode.BuildingDir, "in_use.lock", "secret.key", disks.SSEKey,
 			adminkey.FileName)
 	}
 	// Both the data folders and om's directory must be empty. A cluster has only the latter.
-	if r.Free, err = makeEmptyFolders(r.folders, ignored); err == nil {
-		_, err = makeEmptyFolders([]string{r.Dir}, ignored)
+	if r.Free, err = makeEmptyFolders(r.folders, ignored); err != nil {
+		return restore.Result{}, err
 	}
-	if err != nil {
+	if _, err := makeEmptyFolders([]string{r.Dir}, ignored); err != nil {
 		return restore.Result{}, err
 	}
 	keys := map[string][]byte{filepath.Join(r.Dir, "secret.key"): secretKeyFile(point.Files[0].SecretKey),
@@ -307,8 +309,11 @@ func makeEmptyFolders(folders, ignored []string) (free []uint64, err error) {
 		if err := disks.CheckMounted(dir, ""); err != nil {
 			return nil, fmt.Errorf("%s: %w", dir, err)
 		}
+		if err := atomicfile.MkdirAll(dir, 0o750); err != nil {
+			return nil, err
+		}
 		var stat syscall.Stat_t
-		if err := cmp.Or(atomicfile.MkdirAll(dir, 0o750), syscall.Stat(dir, &stat)); err != nil {
+		if err := syscall.Stat(dir, &stat); err != nil {
 			return nil, err
 		}
 		usage, err := vfs.Disk{}.Usage(dir)

@@ -185,7 +185,8 @@ func (r *restoring) importBucket(ctx context.Context, from s3import.Endpoint, po
 	var progress s3import.Progress
 	bar := cli.NewProgress(r.Err, -1, "restoring")
 	defer bar.Close()
-	defer ticks.Start(200*time.Millisecond, func(time.Time) { bar.Set(progress.CopiedBytes.Load()) })()
+	stopUpdates := ticks.Start(200*time.Millisecond, func(time.Time) { bar.Set(progress.CopiedBytes.Load()) })
+	defer stopUpdates()
 	// The import must accept two objections. Its check of the source fails because a trial has the id of its original,
 	// and its check of the quota because the owner of a bucket may not read that setting.
 	accepted := []string{"different source", "unchecked setting quota of " + r.bucket}

@@ -49,7 +49,8 @@ than mini.backup.keep (30 days). An interrupted run continues where it was.
   ozone backup run /mnt/usb/store1`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			// Most of the memory is buffers and lists without pointers, so collecting it often costs little.
-			defer debug.SetGCPercent(debug.SetGCPercent(15))
+			oldPercent := debug.SetGCPercent(15)
+			defer debug.SetGCPercent(oldPercent)
 			settings, err := s.OutgoingConfig()
 			if err != nil {
 				return err
@@ -133,13 +134,15 @@ func withStore(ctx context.Context, s *cli.Session, f func(store backup.Store, o
 	}
 	network := rpc.ClientOptions{Key: key}
 	om, err := omclient.New(addresses, omclient.Options{RPC: network})
-	if err := errors.Join(err, disconnect()); err != nil {
+	disconnectErr := disconnect()
+	if err := errors.Join(err, disconnectErr); err != nil {
 		return err
 	}
 	nodes := dnclient.NewPool(dnclient.Options{RPC: network})
 	c := client.New(om, nodes, client.DefaultConfig())
-	return cmp.Or(f(backup.Store{Client: c, OMs: ombackup.AsSources(om.OMs())}, addresses[0]),
-		errors.Join(c.Close(), nodes.Close(), om.Close()))
+	err = f(backup.Store{Client: c, OMs: ombackup.AsSources(om.OMs())}, addresses[0])
+	closeErr := errors.Join(c.Close(), nodes.Close(), om.Close())
+	return cmp.Or(err, closeErr)
 }
 
 // encryptionKeys returns the configured keys, or else those in the folder of the store that runs on this machine. It
@@ -148,7 +151,8 @@ func encryptionKeys(s *cli.Session, settings *conf.Config, om string) ([]byte, e
 	keys, err := backup.EncryptionKeys(settings)
 	source := "the configured keys of server-side encryption"
 	noneConfigured := keys == nil && err == nil
-	if local := localStore(s, om); noneConfigured && local.EncryptionKeys != "" {
+	local := localStore(s, om)
+	if noneConfigured && local.EncryptionKeys != "" {
 		source = local.EncryptionKeysFile()
 		keys, err = os.ReadFile(source)
 	}
@@ -195,10 +199,11 @@ func run(ctx context.Context, s *cli.Session, store backup.Store, repo *backend.
 	}
 	bar := cli.NewProgress(s.Err, -1, "backing up")
 	defer bar.Close()
-	defer ticks.Start(200*time.Millisecond, func(time.Time) {
+	stopUpdates := ticks.Start(200*time.Millisecond, func(time.Time) {
 		sent, _ := w.Progress()
 		bar.Set(int64(sent))
-	})()
+	})
+	defer stopUpdates()
 	var total uint64
 	for attempt := 1; ; attempt++ {
 		acceptLost := attempt == attempts // the last round makes its point even without the unreadable blocks

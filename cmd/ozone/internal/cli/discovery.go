@@ -164,18 +164,15 @@ func isLocal(host string) bool {
 
 // ForPeople replaces an unspecified IP address with localhost, in a URL or in host:port.
 func ForPeople(address string) string {
-	scheme, rest, ok := strings.Cut(address, "://")
-	if !ok {
-		scheme = ""
-		rest = address
-	} else {
-		scheme += "://"
+	prefix := ""
+	if scheme, _, isURL := strings.Cut(address, "://"); isURL {
+		prefix = scheme + "://"
 	}
-	host, port, err := net.SplitHostPort(rest)
+	host, port, err := net.SplitHostPort(strings.TrimPrefix(address, prefix))
 	if err != nil || !net.ParseIP(host).IsUnspecified() {
 		return address
 	}
-	return scheme + net.JoinHostPort("localhost", port)
+	return prefix + net.JoinHostPort("localhost", port)
 }
 
 // Listeners describes the URLs or addresses on which a server listens, without empty and repeated ones.

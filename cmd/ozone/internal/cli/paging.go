@@ -28,10 +28,8 @@ func (p Pages[T, ID]) Each(do func(T) error) error {
 	after := p.After
 	for {
 		items, more, err := p.Fetch(after, cmp.Or(p.size, ListPage))
-		for i := 0; i < len(items) && err == nil; i++ {
-			if p.Keep == nil || p.Keep(items[i]) {
-				err = do(items[i])
-			}
+		if err == nil {
+			err = p.eachKept(items, do)
 		}
 		switch {
 		case errors.Is(err, ErrEnough):
@@ -43,6 +41,19 @@ func (p Pages[T, ID]) Each(do func(T) error) error {
 		}
 		after = p.ID(items[len(items)-1])
 	}
+}
+
+// eachKept calls do for the items of one page that p.Keep accepts. It stops at the first error.
+func (p Pages[T, ID]) eachKept(items []T, do func(T) error) error {
+	for _, item := range items {
+		if p.Keep != nil && !p.Keep(item) {
+			continue
+		}
+		if err := do(item); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Volumes lists the volumes with a prefix.

@@ -26,7 +26,11 @@ func RecordedName(ctx context.Context, c *client.Client, name string) (string, e
 	if slices.ContainsFunc(gateways, func(g *ompb.AnnounceGateway) bool { return g.RootName == name }) {
 		return ompb.Root, nil
 	}
-	if _, err := c.GetUser(ctx, client.UserQuery{Name: name}); !errors.Is(err, ozerr.UserNotFound) {
+	_, err = c.GetUser(ctx, client.UserQuery{Name: name})
+	if err == nil { // a user has this name
+		return name, nil
+	}
+	if !errors.Is(err, ozerr.UserNotFound) {
 		return name, err
 	}
 	state, err := c.IAM(ctx, 0)
@@ -34,10 +38,13 @@ func RecordedName(ctx context.Context, c *client.Client, name string) (string, e
 		return "", err
 	}
 	person, err := iam.StateOf(state.Documents).FindPerson(name)
+	if err != nil {
+		return name, err
+	}
 	// If the name is the person's web identity (provider and subject), it is not replaced, because changes from before
 	// the store knew the person's name are recorded under that identity.
 	if person == nil || name == person.WebIdentity {
-		return name, err
+		return name, nil
 	}
 	return person.Actor, nil
 }

@@ -87,7 +87,7 @@ stores nothing. All versions count, and the parts of unfinished uploads; replica
 
 // QuotaFlags defines the flags --space-quota and --namespace-quota, which set the limits in c.
 func QuotaFlags(f *pflag.FlagSet, c *client.QuotaChange) {
-	bytes := func(text string) error {
+	setSpaceQuota := func(text string) error {
 		n, err := conf.ParseSize(text)
 		isWholeNumber := err == nil && !strings.Contains(text, ".")
 		if !isWholeNumber || n <= 0 {
@@ -97,8 +97,8 @@ func QuotaFlags(f *pflag.FlagSet, c *client.QuotaChange) {
 		c.Bytes = new(uint64(n))
 		return nil
 	}
-	f.Func("space-quota", "largest total `size` of the objects, such as 10GB", bytes)
-	f.Func("quota", "the same as --space-quota", bytes)
+	f.Func("space-quota", "largest total `size` of the objects, such as 10GB", setSpaceQuota)
+	f.Func("quota", "the same as --space-quota", setSpaceQuota)
 	_ = f.MarkHidden("quota") // fails only for an unknown flag
 	f.Func("namespace-quota", "largest number of objects, `N`", func(text string) error {
 		n, err := strconv.ParseUint(text, 10, 64)

@@ -176,7 +176,8 @@ func (s *Session) OnURI(parse func(string) (URI, error),
 			return err
 		}
 		return s.WithCluster(cmd.Context(), a.Host, func(ctx context.Context, c Cluster) error {
-			return suggestS3Bucket(ctx, c, a, f(ctx, a, c, args))
+			err := f(ctx, a, c, args)
+			return suggestS3Bucket(ctx, c, a, err)
 		})
 	}
 }

@@ -112,7 +112,8 @@ func fileExistsError(file string) error {
 func WriteFile(target string, force bool, fill func(io.Writer) error) error {
 	mode := fs.FileMode(0o666)
 	if info, err := os.Stat(target); err == nil {
-		if mode = info.Mode(); !mode.IsRegular() {
+		mode = info.Mode()
+		if !mode.IsRegular() {
 			return writeDirectly(target, fill)
 		}
 	}
@@ -122,7 +123,8 @@ func WriteFile(target string, force bool, fill func(io.Writer) error) error {
 		return err
 	}
 	defer os.Remove(temp) // fails after the rename, when there is nothing to remove
-	if err := errors.Join(fill(f), f.Close()); err != nil {
+	fillErr := fill(f)
+	if err := errors.Join(fillErr, f.Close()); err != nil {
 		return err
 	}
 	if force {

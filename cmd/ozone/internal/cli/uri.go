@@ -31,12 +31,13 @@ type URI struct {
 func parseURI(s string) (URI, error) {
 	var a URI
 	rest := s
-	if scheme, after, ok := cutScheme(s); scheme == "s3" || scheme == "s3a" {
+	scheme, after, hasScheme := cutScheme(s)
+	if scheme == "s3" || scheme == "s3a" {
 		if strings.Trim(after, "/") == "" {
 			return a, badURI(s, "the bucket name is empty")
 		}
 		rest = S3Volume + "/" + after
-	} else if ok {
+	} else if hasScheme {
 		if err := checkScheme(scheme, s); err != nil {
 			return a, err
 		}
@@ -102,12 +103,12 @@ func ParseRoot(s string) (URI, error) {
 // keys may follow the name of a bucket.
 func parseAt(s string, level Level, allowsPrefix bool) (URI, error) {
 	a, err := parseURI(s)
+	if err != nil {
+		return a, err
+	}
 	if level >= BucketLevel && IsBareName(s) { // photos stands for /s3v/photos
 		a.Bucket = a.Volume
 		a.Volume = S3Volume
-	}
-	if err != nil {
-		return a, err
 	}
 	endsAtBucket := level == BucketLevel && !allowsPrefix
 	switch {

@@ -27,7 +27,7 @@ their containers.
 				return err
 			}
 			containers := map[uint64]*ompb.ContainerInfo{}
-			write := jsonLines(s.Out)
+			encoder := jsonLines(s.Out)
 			for _, l := range locations {
 				info, known := containers[l.Container]
 				if !known {
@@ -36,7 +36,7 @@ their containers.
 					}
 					containers[l.Container] = info
 				}
-				err := write.Encode(blockJSON{l.Container, l.Local, l.KeyOffset, l.Offset, l.Length, l.Nodes,
+				err := encoder.Encode(blockJSON{l.Container, l.Local, l.KeyOffset, l.Offset, l.Length, l.Nodes,
 					info.State.String(), info.Health})
 				if err != nil {
 					return err

@@ -69,7 +69,8 @@ func runOM(path string, t omTable, s *cli.Session) error {
 		return ozerr.Wrap(ozerr.InvalidArgument, err,
 			`open the database of a stopped metadata server (for a running one use "ozone admin om backup")`)
 	}
-	return errors.Join(dump(db, t, s), db.Close())
+	err = dump(db, t, s)
+	return errors.Join(err, db.Close())
 }
 
 // unpack makes a database in dir from the backup file at path, or from the newest backup in that directory.
@@ -89,17 +90,21 @@ func unpack(path, dir string) error {
 // dump prints each row of a table as a line of JSON.
 func dump(db *table.DB, t omTable, s *cli.Session) error {
 	view := db.View()
-	write := jsonLines(s.Out)
 	defer view.Discard()
+	lines := jsonLines(s.Out)
+	printRow := func(key []byte, m proto.Message) error {
+		row, err := protojson.Marshal(m)
+		if err != nil {
+			return err
+		}
+		return lines.Encode(struct {
+			Key string          `json:"key"`
+			Row json.RawMessage `json:"row"`
+		}{readable(key), row})
+	}
 	var printErr error
 	t.scan(view, func(key []byte, m proto.Message) bool {
-		var row []byte
-		if row, printErr = protojson.Marshal(m); printErr == nil {
-			printErr = write.Encode(struct {
-				Key string          `json:"key"`
-				Row json.RawMessage `json:"row"`
-			}{readable(key), row})
-		}
+		printErr = printRow(key, m)
 		return printErr == nil
 	})
 	return errors.Join(printErr, view.Err())

@@ -110,8 +110,8 @@ func newS3KeyLoadCommand(s *cli.Session) *cobra.Command {
 		RunE:    func(cmd *cobra.Command, _ []string) error { return o.putKeys(cmd.Context(), s) },
 	}
 	o.addFlags(cmd)
-	f := cmd.Flags()
 	cmd.PersistentPreRun = func(*cobra.Command, []string) { o.bucket = cli.BucketName(o.bucket) }
+	f := cmd.Flags()
 	f.StringVarP(&o.bucket, "bucket", "b", "bucket1", "`bucket`, created if it does not exist")
 	f.VarP(sizeValue(&o.size), "size", "s", "`size` of a key, or of a part of a multipart upload")
 	f.BoolVar(&o.multipart, "multi-part-upload", false, "write every key as a multipart upload")
@@ -143,7 +143,8 @@ func (o *s3KeyLoad) putKeys(ctx context.Context, s *cli.Session) error {
 	content := load.NewContent(o.size)
 	return o.run(ctx, s, "s3kg", func(ctx context.Context, n int64) (int64, error) {
 		if o.multipart {
-			return content.Size * int64(o.parts), asOzoneError(o.upload(ctx, c, o.keyName(n), content))
+			err := o.upload(ctx, c, o.keyName(n), content)
+			return content.Size * int64(o.parts), asOzoneError(err)
 		}
 		whole := minio.PutObjectOptions{DisableMultipart: true}
 		_, err := c.Client.PutObject(ctx, o.bucket, o.keyName(n), content.Reader(), content.Size, whole)
@@ -157,19 +158,25 @@ func (o *s3KeyLoad) upload(ctx context.Context, c *minio.Core, key string, conte
 	if err != nil {
 		return err
 	}
+	if err := o.sendAndComplete(ctx, c, key, id, content); err != nil {
+		_ = c.AbortMultipartUpload(context.WithoutCancel(ctx), o.bucket, key, id) // or else the store does it later
+		return err
+	}
+	return nil
+}
+
+// sendAndComplete sends all parts of the multipart upload with this id, and completes it.
+func (o *s3KeyLoad) sendAndComplete(ctx context.Context, c *minio.Core, key, id string, content *load.Content) error {
 	var parts []minio.CompletePart
-	for n := 1; n <= o.parts && err == nil; n++ {
-		var part minio.ObjectPart
-		part, err = c.PutObjectPart(ctx, o.bucket, key, id, n, content.Reader(), content.Size,
+	for n := 1; n <= o.parts; n++ {
+		part, err := c.PutObjectPart(ctx, o.bucket, key, id, n, content.Reader(), content.Size,
 			minio.PutObjectPartOptions{})
+		if err != nil {
+			return err
+		}
 		parts = append(parts, minio.CompletePart{PartNumber: n, ETag: part.ETag})
 	}
-	if err == nil {
-		_, err = c.CompleteMultipartUpload(ctx, o.bucket, key, id, parts, minio.PutObjectOptions{})
-	}
-	if err != nil {
-		_ = c.AbortMultipartUpload(context.WithoutCancel(ctx), o.bucket, key, id) // or else the store does it later
-	}
+	_, err := c.CompleteMultipartUpload(ctx, o.bucket, key, id, parts, minio.PutObjectOptions{})
 	return err
 }
 

@@ -66,10 +66,13 @@ func (f *files) checkRedundancy(ctx context.Context, from client.KeyRef, to clie
 		return err
 	}
 	b, err := f.store.GetBucket(ctx, to, "")
-	if err == nil && o.WeakerThan(&b) {
+	if err != nil {
+		return err
+	}
+	if o.WeakerThan(&b) {
 		return fmt.Errorf("a copy of `%s' would not get the redundancy of its new bucket: use -get and -put", from.Key)
 	}
-	return err
+	return nil
 }
 
 // move renames keys, a folder one key after the other.

@@ -187,7 +187,7 @@ func (f *files) listNamed(ctx context.Context, p location, onUnnamed func(), do 
 func (f *files) keys(ctx context.Context, p location, prefix, delimiter string,
 	do func(string, *client.ObjectInfo) error) error {
 	after := ""
-	for more := true; more; {
+	for {
 		page, err := f.store.ListObjects(ctx, p.BucketRef(),
 			client.ListOptions{Prefix: prefix, Delimiter: delimiter, After: after, Limit: cli.ListPage})
 		if err != nil {
@@ -196,10 +196,11 @@ func (f *files) keys(ctx context.Context, p location, prefix, delimiter string,
 		if err := eachInOrder(page, do); err != nil {
 			return err
 		}
+		if !page.Truncated {
+			return nil
+		}
 		after = page.Next
-		more = page.Truncated
 	}
-	return nil
 }
 
 // eachInOrder merges the two sorted lists of a page, its objects and its common prefixes, and calls do for each name.

@@ -219,10 +219,12 @@ func run(ctx context.Context, s *cli.Session, name string, args []string) error 
 	return s.WithCluster(ctx, host, func(ctx context.Context, c cli.Cluster) error {
 		f := &files{store: c, session: s, verb: name}
 		// A verb such as -test answers with an exit code alone. Other errors are printed, and counted in f.failures.
+		err := v.run(ctx, f, given, args)
 		var code cli.ExitCode
-		if err := v.run(ctx, f, given, args); errors.As(err, &code) {
+		if errors.As(err, &code) {
 			return code
-		} else if err != nil {
+		}
+		if err != nil {
 			f.reportFailure(err)
 		}
 		if f.failures > 0 {

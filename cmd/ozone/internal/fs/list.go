@@ -126,7 +126,10 @@ func count(ctx context.Context, f *files, given flags, args []string) error {
 // diskFree implements -df. It fails while the metadata is unavailable, because the status then has no sizes.
 func diskFree(ctx context.Context, f *files, given flags, _ []string) error {
 	s, err := f.store.Status(ctx)
-	if err = cmp.Or(err, s.CheckFigures()); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.CheckFigures(); err != nil {
 		return err
 	}
 	percent := uint64(0)
@@ -154,11 +157,12 @@ func stat(ctx context.Context, f *files, _ flags, args []string) error {
 		if found.folder {
 			kind = "directory"
 		}
-		return f.session.Printf("%s\n", strings.NewReplacer(
+		placeholders := strings.NewReplacer(
 			"%b", fmt.Sprint(found.size), "%F", kind, "%g", found.owner, "%u", found.owner, "%n", found.base(),
 			"%o", fmt.Sprint(found.size), "%r", fmt.Sprint(found.replicas),
 			"%y", found.modified.UTC().Format(time.DateTime), "%Y", fmt.Sprint(found.modified.UnixMilli()), "%%", "%",
-		).Replace(format))
+		)
+		return f.session.Printf("%s\n", placeholders.Replace(format))
 	})
 }
 

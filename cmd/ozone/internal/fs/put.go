@@ -106,6 +106,18 @@ func (f *files) checkAbsent(ctx context.Context, p location) error {
 func put(ctx context.Context, f *files, given flags, args []string) error {
 	sources := args[:len(args)-1]
 	to := args[len(args)-1]
+	storeAs := func(source, name string) error {
+		p, err := f.target(ctx, to, name, len(sources) > 1)
+		if err != nil {
+			return err
+		}
+		if !given.has("f") {
+			if err := f.checkAbsent(ctx, p); err != nil {
+				return err
+			}
+		}
+		return f.storeAll(ctx, source, p)
+	}
 	for _, source := range sources {
 		source = strings.TrimPrefix(source, "file://")
 		// The copy is named after the source. For a source such as ".", only the absolute path has that name.
@@ -113,14 +125,7 @@ func put(ctx context.Context, f *files, given flags, args []string) error {
 		if err != nil {
 			return err
 		}
-		p, err := f.target(ctx, to, filepath.Base(absolute), len(sources) > 1)
-		if err == nil && !given.has("f") {
-			err = f.checkAbsent(ctx, p)
-		}
-		if err == nil {
-			err = f.storeAll(ctx, source, p)
-		}
-		if err != nil {
+		if err := storeAs(source, filepath.Base(absolute)); err != nil {
 			f.reportFailure(err)
 		}
 	}

@@ -94,10 +94,15 @@ OZONE_TARGET_SECRET_KEY.
 			}
 			const noTargetID = 0
 			t, err := replication.Register(ctx, c, uri.BucketRef(), noTargetID, address)
-			if err == nil && !noRule {
-				err = replication.AddRule(ctx, c, t, o)
+			if err != nil {
+				return err
 			}
-			return s.PrintIfOK(err, "%s/%s is the target %s. It %s.\n", t.URL, t.Bucket, replication.ARN(t),
+			if !noRule {
+				if err := replication.AddRule(ctx, c, t, o); err != nil {
+					return err
+				}
+			}
+			return s.Printf("%s/%s is the target %s. It %s.\n", t.URL, t.Bucket, replication.ARN(t),
 				replication.DescribeScope(t))
 		}),
 	}
@@ -117,13 +122,15 @@ func parseTarget(text string) (address client.TargetAddress, err error) {
 		address.AccessKey, address.Secret, _ = strings.Cut(rest[:at], ":")
 		rest = rest[at+1:]
 	}
+	const usage = "a target has the form https://KEY:SECRET@host/bucket"
 	u, err := url.Parse(scheme + "://" + rest)
-	if err == nil {
-		address.URL = u.Scheme + "://" + u.Host
-		address.Bucket = strings.Trim(u.Path, "/")
+	if err != nil {
+		return address, cli.Usagef(usage)
 	}
-	if address.Bucket == "" || strings.Contains(address.Bucket, "/") { // an invalid URL leaves Bucket empty
-		return address, cli.Usagef("a target has the form https://KEY:SECRET@host/bucket")
+	address.URL = u.Scheme + "://" + u.Host
+	address.Bucket = strings.Trim(u.Path, "/")
+	if address.Bucket == "" || strings.Contains(address.Bucket, "/") {
+		return address, cli.Usagef(usage)
 	}
 	return address, nil
 }
@@ -161,10 +168,11 @@ func eachTarget(f func(context.Context, cli.Cluster, client.Target) error,
 func printBacklog(ctx context.Context, s *cli.Session, c cli.Cluster, t client.Target) error {
 	const withWaiting = true
 	for row, err := range replication.Backlog(ctx, c, t, withWaiting) {
-		if err == nil {
-			err = s.Printf("%s/%s  %s  %q %s  %s\n", t.URL, t.Bucket, row.Time.Format(time.DateTime), row.Key,
-				row.VersionID, cmp.Or(row.Error, "waiting"))
+		if err != nil {
+			return err
 		}
+		err = s.Printf("%s/%s  %s  %q %s  %s\n", t.URL, t.Bucket, row.Time.Format(time.DateTime), row.Key,
+			row.VersionID, cmp.Or(row.Error, "waiting"))
 		if err != nil {
 			return err
 		}
@@ -221,7 +229,10 @@ func awaitTarget(ctx context.Context, c cli.Cluster, t client.Target, trusted *x
 			if err := replication.CheckSender(ctx, c, current); err != nil {
 				return err
 			}
-			return ozerr.Wrap(ozerr.Unavailable, replication.Verify(ctx, c, current, trusted, patience), "%s", name)
+			if err := replication.Verify(ctx, c, current, trusted, patience); err != nil {
+				return ozerr.Wrap(ozerr.Unavailable, err, "%s", name)
+			}
+			return nil
 		}
 	}
 	return ctx.Err()

@@ -42,10 +42,11 @@ user's name. The user is created if it does not exist.
 				return ozerr.New(ozerr.SecretAlreadyShown, "user %s has a secret, "+
 					"which was shown when it was created; setsecret replaces it, revokesecret removes it", name)
 			}
-			if err == nil {
-				printSecret(s.Out, name, secret, export)
+			if err != nil {
+				return err
 			}
-			return err
+			printSecret(s.Out, name, secret, export)
+			return nil
 		}),
 	}
 	userFlag(cmd, &user)
@@ -102,7 +103,8 @@ and its objects remain. So do the access keys that the user has created, which t
 					return err
 				}
 			}
-			if err := s.PrintIfOK(c.RevokeSecret(ctx, name), "S3 secret revoked.\n"); err != nil {
+			revokeErr := c.RevokeSecret(ctx, name)
+			if err := s.PrintIfOK(revokeErr, "S3 secret revoked.\n"); err != nil {
 				return err
 			}
 			return warnOfOtherKeys(ctx, s, c, name)
@@ -116,6 +118,9 @@ and its objects remain. So do the access keys that the user has created, which t
 // warnOfOtherKeys warns if a user has access keys besides its name. A thief of the secret may have created them.
 func warnOfOtherKeys(ctx context.Context, s *cli.Session, c cli.Cluster, name string) error {
 	all, err := c.IAM(ctx, 0) // the changes since version 0 are all documents
+	if err != nil {
+		return err
+	}
 	for _, d := range all.Documents {
 		if d.Name != "user/"+name || len(d.Keys) == 0 {
 			continue
@@ -127,7 +132,7 @@ func warnOfOtherKeys(ctx context.Context, s *cli.Session, c cli.Cluster, name st
 		fmt.Fprintf(s.Err, "Delete them in the web console, or with the user: ozone s3 user delete %s\n",
 			cli.ShellQuote(name))
 	}
-	return err
+	return nil
 }
 
 func userFlag(cmd *cobra.Command, user *string) {

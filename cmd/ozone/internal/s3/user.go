@@ -117,7 +117,8 @@ owns them again.
 				}
 			}
 			return s.WithCluster(cmd.Context(), "", func(ctx context.Context, c cli.Cluster) error {
-				return s.PrintIfOK(c.DeleteUser(ctx, args[0]), "User %s is deleted\n", args[0])
+				err := c.DeleteUser(ctx, args[0])
+				return s.PrintIfOK(err, "User %s is deleted\n", args[0])
 			})
 		},
 	}

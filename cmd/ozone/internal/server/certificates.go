@@ -41,7 +41,8 @@ func certificates(dir string) (map[string]string, error) {
 			continue
 		}
 		folder := filepath.Join(dir, name)
-		found, err := hasCertificate(folder, name == ".")
+		isTop := name == "."
+		found, err := hasCertificate(folder, isTop)
 		if err != nil {
 			return nil, err
 		}
@@ -64,11 +65,13 @@ func hasCertificate(folder string, isTop bool) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("look for certificates: %w", err)
 	}
-	found := slices.Contains(names, certificateFile)
+	hasCert := slices.Contains(names, certificateFile)
 	hasKey := slices.Contains(names, keyFile)
-	needsBoth := found || isTop
-	if needsBoth && found != hasKey {
+	if !hasCert && !isTop {
+		return false, nil
+	}
+	if hasCert != hasKey {
 		return false, cli.Usagef("%s needs both %s and %s", folder, certificateFile, keyFile)
 	}
-	return found, nil
+	return hasCert, nil
 }

@@ -50,11 +50,14 @@ func dataDirs(env *environment, args []string) ([]string, error) {
 		return dirs, nil
 	}
 	isOfMinIO, err := presence.Exists(filepath.Join(dirs[0], ".minio.sys"))
+	if err != nil {
+		return nil, err
+	}
 	if isOfMinIO {
 		return nil, ozerr.New(ozerr.InvalidArgument, "%s has data of MinIO, which only MinIO can read; "+
 			"use another folder, and copy the buckets with \"ozone s3 import\"", dirs[0])
 	}
-	return dirs, err
+	return dirs, nil
 }
 
 // argumentsOrDefault returns args. Without any, it falls back to MINIO_VOLUMES, and then to the data folder of a

@@ -70,12 +70,12 @@ func folderBuckets(dir string) (buckets []newBucket, withFiles []string, _ error
 		if !e.IsDir() || !s3buckets.ValidName(e.Name()) {
 			continue
 		}
-		inside, err := os.ReadDir(filepath.Join(dir, e.Name()))
+		inside, folderErr := os.ReadDir(filepath.Join(dir, e.Name()))
 		switch {
-		case err != nil:
+		case folderErr != nil:
 			continue // a folder that cannot be read belongs to something else
 		case !slices.ContainsFunc(inside, isVisible): // a folder with only hidden files counts as empty
-			buckets = append(buckets, newBucket{e.Name(), "none"})
+			buckets = append(buckets, newBucket{name: e.Name(), access: "none"})
 		case !strings.HasPrefix(e.Name(), "datanode-"): // the store's own folders also have valid bucket names
 			withFiles = append(withFiles, filepath.Join(dir, e.Name()))
 		}
@@ -98,9 +98,11 @@ func watchFolders(ctx context.Context, c *client.Client, dir string) (stop func(
 		defer cancel()
 		folders, _, _ := folderBuckets(dir) // the store reports a folder that cannot be read
 		for _, b := range folders {
-			if !done[b] {
-				done[b] = create(ctx, c, b) == nil
+			if done[b] {
+				continue
 			}
+			err := create(ctx, c, b)
+			done[b] = err == nil // after a failure, the next tick tries again
 		}
 	})
 }

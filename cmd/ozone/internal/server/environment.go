@@ -196,10 +196,13 @@ func (e *environment) settings() (map[string]string, error) {
 		return nil, err
 	}
 	targets, err := e.notificationTargets()
+	if err != nil {
+		return nil, err
+	}
 	if len(targets) > 0 {
 		set["mini.om.notification.targets"] = strings.Join(targets, ",")
 	}
-	return set, err
+	return set, nil
 }
 
 // harmless are variables that can be ignored silently: they turn something off that does not

@@ -30,14 +30,14 @@ func (p properties) ignore(names ...string) {
 func (e *environment) notificationTargets() ([]string, error) {
 	var targets []string
 	for _, name := range slices.Sorted(maps.Keys(e.values)) {
-		// MINIO_NOTIFY_KAFKA_ENABLE_ORDERS has the kind "KAFKA" and the id "_ORDERS".
-		kind, id, ok := strings.Cut(strings.TrimPrefix(name, "MINIO_NOTIFY_"), "_ENABLE")
+		// MINIO_NOTIFY_KAFKA_ENABLE_ORDERS has the kind "KAFKA" and the suffix "_ORDERS".
+		kind, suffix, ok := strings.Cut(strings.TrimPrefix(name, "MINIO_NOTIFY_"), "_ENABLE")
 		convert := targetKinds[kind]
 		enablesTarget := ok && strings.HasPrefix(name, "MINIO_NOTIFY_")
 		if !enablesTarget || convert == nil {
 			continue
 		}
-		get := properties(func(p string) string { return e.get("MINIO_NOTIFY_" + kind + "_" + p + id) })
+		get := properties(func(p string) string { return e.get("MINIO_NOTIFY_" + kind + "_" + p + suffix) })
 		if !get.on("ENABLE") {
 			continue
 		}
@@ -46,7 +46,8 @@ func (e *environment) notificationTargets() ([]string, error) {
 			return nil, cli.Usagef("%s: %v", name, err)
 		}
 		get.ignore("QUEUE_DIR", "QUEUE_LIMIT", "COMMENT") // events always wait in om's log
-		if id = strings.TrimPrefix(id, "_"); id == "" {
+		id := strings.TrimPrefix(suffix, "_")
+		if id == "" {
 			id = "_"
 		}
 		targets = append(targets, id+"=minio:"+strings.ReplaceAll(target, ",", "%2C")) // commas separate targets

@@ -226,7 +226,8 @@ func startStore(ctx context.Context, o standalone.Options, warnings io.Writer) (
 		if err := o.Conf.Set(cli.OMAddressKey, "127.0.0.1:0", conf.SourceDefault); err != nil {
 			return nil, err
 		}
-		if cluster, err = standalone.Start(ctx, o); err == nil {
+		cluster, err = standalone.Start(ctx, o)
+		if err == nil {
 			fmt.Fprintf(warnings,
 				"WARNING: port %s is in use, probably by another store; \"ozone --om %s\" reaches this one\n",
 				taken, cluster.OMAddress())

@@ -27,9 +27,12 @@ func setDefaults(c *conf.Config) error {
 		"mini.log.level":                     "warn",
 		"ozone.s3g.bucket.recreate.conflict": "true",
 	})
-	// Web pages of any origin are allowed only in secure mode. In open mode, any page could use the store.
-	if err != nil || !c.Bool("ozone.security.enabled") {
+	if err != nil {
 		return err
+	}
+	// Web pages of any origin are allowed only in secure mode. In open mode, any page could use the store.
+	if !c.Bool("ozone.security.enabled") {
+		return nil
 	}
 	return c.SetDefaults(map[string]string{"mini.s3g.cors.origins": "*"})
 }
@@ -37,28 +40,36 @@ func setDefaults(c *conf.Config) error {
 // configure sets the keys that the flags and MinIO's variables stand for.
 func (o options) configure(c *conf.Config, env *environment, home string) error {
 	root, err := env.credentials()
-	if err == nil && root.source != "" {
-		keys := map[string]string{accessKeySetting: root.accessKey, secretKeySetting: root.secretKey}
-		err = env.apply(c, root.source, keys)
-	}
 	if err != nil {
 		return err
+	}
+	if root.source != "" {
+		keys := map[string]string{accessKeySetting: root.accessKey, secretKeySetting: root.secretKey}
+		if err := env.apply(c, root.source, keys); err != nil {
+			return err
+		}
 	}
 	settings, err := env.settings()
 	if err != nil {
 		return err
 	}
-	return cmp.Or(env.apply(c, "MinIO's variable", settings), o.configureTLS(c, home), o.configureAddresses(c, env))
+	settingsErr := env.apply(c, "MinIO's variable", settings)
+	tlsErr := o.configureTLS(c, home)
+	addressErr := o.configureAddresses(c, env)
+	return cmp.Or(settingsErr, tlsErr, addressErr)
 }
 
-// configureTLS sets the keys for the files in the folder of certificates.
+// configureTLS points the TLS settings to the files in the folder of certificates.
 func (o options) configureTLS(c *conf.Config, home string) error {
 	dir := certsDir(o.certsDir, home)
 	if o.certsDir == "" && o.configDir != "" { // without these certificates, the server would fall back to HTTP
 		dir = filepath.Join(o.configDir, "certs")
 	}
+	if dir == "" {
+		return nil
+	}
 	certs, err := certificates(dir)
-	if err != nil || dir == "" {
+	if err != nil {
 		return err
 	}
 	defaults := map[string]string{"mini.tls.authorities.dir": filepath.Join(dir, authorities)}
@@ -97,12 +108,15 @@ func (o options) configureAddresses(c *conf.Config, env *environment) error {
 		}),
 		applyFlags(c, map[string]string{s3: o.address, console: o.consoleAddress}),
 	)
+	if err != nil {
+		return err
+	}
 	s3Address := c.String(s3)
 	collides := s3Address == c.String(unusedS3) && !strings.HasSuffix(s3Address, ":0") // port 0 is any free port
-	if err == nil && collides {
+	if collides {
 		return cli.Usagef("%s and %s are both %q: remove one setting, or name another port", s3, unusedS3, s3Address)
 	}
-	return err
+	return nil
 }
 
 // applyFlags sets the keys whose values are not empty.

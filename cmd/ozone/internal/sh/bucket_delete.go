@@ -32,12 +32,14 @@ versions and its unfinished uploads.
 				return err
 			}
 			if recursive {
-				err = checkNoSnapshots(b)
-				if err == nil && !yes {
-					err = cli.ConfirmBuckets(s, "the bucket "+a.Volume+"/"+a.Bucket+" with every key in it")
-				}
-				if err != nil {
+				if err := checkNoSnapshots(b); err != nil {
 					return err
+				}
+				if !yes {
+					err := cli.ConfirmBuckets(s, "the bucket "+a.Volume+"/"+a.Bucket+" with every key in it")
+					if err != nil {
+						return err
+					}
 				}
 				bar := cli.NewCounter(s.Err, int64(b.Usage.Objects), "delete "+b.Name)
 				defer bar.Close()
@@ -45,7 +47,8 @@ versions and its unfinished uploads.
 					return err
 				}
 			}
-			return s.PrintIfOK(c.DeleteBucket(ctx, a.BucketRef(), ""), "Bucket %s is deleted\n", a.Bucket)
+			err = c.DeleteBucket(ctx, a.BucketRef(), "")
+			return s.PrintIfOK(err, "Bucket %s is deleted\n", a.Bucket)
 		}),
 	}
 	f := cmd.Flags()
@@ -94,7 +97,7 @@ func emptyBucket(ctx context.Context, ref client.BucketRef, c cli.Cluster, bar c
 // key has one version, "null".
 func deleteAllVersions(ctx context.Context, ref client.BucketRef, c cli.Cluster, bar cli.Progress) error {
 	next := client.VersionListOptions{Limit: cli.ListPage}
-	for more := true; more; {
+	for {
 		page, err := c.ListVersions(ctx, ref, next)
 		if err != nil {
 			return err
@@ -107,16 +110,17 @@ func deleteAllVersions(ctx context.Context, ref client.BucketRef, c cli.Cluster,
 			return err
 		}
 		bar.Add(len(doomed))
+		if !page.Truncated {
+			return nil
+		}
 		next.AfterKey = page.NextKey
 		next.AfterVersion = page.NextVersion
-		more = page.Truncated
 	}
-	return nil
 }
 
 func abortAllUploads(ctx context.Context, ref client.BucketRef, c cli.Cluster) error {
 	o := client.UploadListOptions{Limit: cli.ListPage}
-	for more := true; more; {
+	for {
 		page, err := c.ListUploads(ctx, ref, o)
 		if err != nil {
 			return err
@@ -127,11 +131,12 @@ func abortAllUploads(ctx context.Context, ref client.BucketRef, c cli.Cluster) e
 				return err
 			}
 		}
+		if !page.Truncated {
+			return nil
+		}
 		o.AfterKey = page.NextKey
 		o.AfterUploadID = page.NextUploadID
-		more = page.Truncated
 	}
-	return nil
 }
 
 // checkNoSnapshots returns an error if b cannot be deleted because of its snapshots, so that it is not emptied

@@ -132,12 +132,16 @@ func printUnpurged(ctx context.Context, s *cli.Session, c cli.Cluster, ref clien
 	open, err := c.ListUploads(ctx, ref, client.UploadListOptions{Prefix: prefix, Limit: 1})
 	if err != nil {
 		return err
-	} else if len(open.Uploads) > 0 {
+	}
+	if len(open.Uploads) > 0 {
 		fmt.Fprintln(s.Out, "Unfinished multipart uploads keep their parts until they are aborted.")
 	}
 	earlier, err := c.ListDeletedBuckets(ctx, ref, "")
+	if err != nil {
+		return err
+	}
 	if len(earlier) > 0 {
 		fmt.Fprintln(s.Out, "A deleted bucket with this name has a history too; --deleted erases it.")
 	}
-	return err
+	return nil
 }

@@ -30,8 +30,8 @@ that were deleted earlier come back with --at, or with "ozone undo" afterwards.
   ozone sh bucket undelete s3v/photos --as photos-old --at 10:05
   ozone sh bucket undelete s3v/photos --merge`,
 		RunE: s.OnURI(cli.ParseBucket, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
-			deleted, err := deletedBuckets(ctx, c, a, id)
 			u.store = c
+			deleted, err := deletedBuckets(ctx, c, a, id)
 			if err != nil {
 				return explainMissing(ctx, c, a, err)
 			}
@@ -120,8 +120,11 @@ func (u *undo) undelete(ctx context.Context, deleted client.Bucket, name string)
 	if err := u.confirmLaterSettings(ctx); err != nil {
 		return err
 	}
-	// Wrap returns nil if all keys are back.
-	return ozerr.Wrap(ozerr.Internal, u.report(ctx, u.restore(ctx)), `"ozone undo" brings back the other keys`)
+	restoreErr := u.restore(ctx)
+	if err := u.report(ctx, restoreErr); err != nil {
+		return ozerr.Wrap(ozerr.Internal, err, `"ozone undo" brings back the other keys`)
+	}
+	return nil
 }
 
 // deletedBuckets returns the deleted buckets with a name, or an error if there is none. An id other than 0 selects one.

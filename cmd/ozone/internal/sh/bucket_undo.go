@@ -161,9 +161,12 @@ func (u *undo) checkSameBucket(ctx context.Context, ref client.BucketRef) error 
 		return nil
 	}
 	deleted, err := u.store.ListDeletedBuckets(ctx, ref, "")
+	if err != nil {
+		return err
+	}
 	wasDeletedSince := func(b client.Bucket) bool { return !b.History.Deleted.Before(at) }
 	if !slices.ContainsFunc(deleted, wasDeletedSince) {
-		return err
+		return nil
 	}
 	return ozerr.New(ozerr.HistoryExpired, `an earlier bucket with this name was deleted after that point in time, `+
 		`and this undo does not reach its objects. `+
@@ -180,8 +183,11 @@ func (u *undo) resolveSnapshot(ctx context.Context, flag string, pointInTime *cl
 		return nil
 	}
 	all, err := u.store.ListSnapshots(ctx, u.bucket.Ref())
-	if err != nil || slices.ContainsFunc(all, func(s client.Snapshot) bool { return s.Name == name }) {
+	if err != nil {
 		return err
+	}
+	if slices.ContainsFunc(all, func(s client.Snapshot) bool { return s.Name == name }) {
+		return nil
 	}
 	span, err := conf.ParseDuration(name)
 	if err != nil {
@@ -204,7 +210,8 @@ func (u *undo) confirmAndRestore(ctx context.Context) error {
 		return u.report(ctx, u.preview(ctx, noLimit))
 	}
 	if !u.needsConsent() {
-		return u.report(ctx, u.restore(ctx))
+		done := u.restore(ctx)
+		return u.report(ctx, done)
 	}
 	preview := u.preview(ctx, previewLength)
 	if preview.err != nil || preview.changes() == 0 {

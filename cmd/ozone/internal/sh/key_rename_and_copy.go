@@ -19,8 +19,11 @@ prints nothing on success.
   ozone sh key rename vol1/bucket1 draft.txt final.txt`,
 		RunE: s.OnURI(cli.ParseBucket, func(ctx context.Context, a cli.URI, c cli.Cluster, keys []string) error {
 			from := client.KeyRef{BucketRef: a.BucketRef(), Key: keys[0]}
-			if err := c.RenameObject(ctx, from, keys[1], client.RenameOptions{}); err != nil || !s.Verbose {
+			if err := c.RenameObject(ctx, from, keys[1], client.RenameOptions{}); err != nil {
 				return err
+			}
+			if !s.Verbose {
+				return nil
 			}
 			return s.Printf("Renamed Key : %s to %s\n", keys[0], keys[1])
 		}),
@@ -38,8 +41,11 @@ any size takes neither time nor space. It prints nothing on success.
 		RunE: s.OnURI(cli.ParseBucket, func(ctx context.Context, a cli.URI, c cli.Cluster, keys []string) error {
 			from := client.KeyRef{BucketRef: a.BucketRef(), Key: keys[0]}
 			to := client.KeyRef{BucketRef: a.BucketRef(), Key: keys[1]}
-			if _, err := c.CopyObject(ctx, from, to, client.CopyOptions{}); err != nil || !s.Verbose {
+			if _, err := c.CopyObject(ctx, from, to, client.CopyOptions{}); err != nil {
 				return err
+			}
+			if !s.Verbose {
+				return nil
 			}
 			return s.Printf("Copied Key : %s to %s\n", keys[0], keys[1])
 		}),

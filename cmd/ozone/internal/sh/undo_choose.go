@@ -25,7 +25,7 @@ type incident struct {
 }
 
 // incidents returns what has happened to the selected keys of the bucket, and of earlier buckets with its name. The
-// latest incident comes first.
+// latest incident comes first. If a listing fails, it returns the other incidents together with the first error.
 func (u *undo) incidents(ctx context.Context, ref client.BucketRef, o client.UndoOptions) ([]incident, error) {
 	deleted, err := u.store.ListDeletedBuckets(ctx, ref, "")
 	var all []incident
@@ -211,6 +211,9 @@ func (u *undo) mentionEarlierChanges(ctx context.Context) error {
 	before := u.options
 	before.Until = u.options.At
 	earlier, err := u.store.ListChangeSets(ctx, u.bucket.Ref(), before)
+	if err != nil {
+		return err
+	}
 	// The latest change set comes first. One with IsPart is only a burst within a series.
 	if i := slices.IndexFunc(earlier, func(a client.ChangeSet) bool { return !a.IsPart }); i >= 0 {
 		longer := u.options
@@ -218,7 +221,7 @@ func (u *undo) mentionEarlierChanges(ctx context.Context) error {
 		fmt.Fprintf(u.s.Out, "Earlier changes are not included: from %s, %s.\nTo include them: %s\n",
 			dayAndTime(earlier[i].Began, time.Now()), cli.OneLine(earlier[i].Description), u.commandLine(longer))
 	}
-	return err
+	return nil
 }
 
 // suggestOtherChanges says what else could be undone, after an undo that has found nothing.

@@ -15,7 +15,7 @@ import (
 // still selects the keys, and returns ozerr.BucketNotFound.
 func (u *undo) findScope(ctx context.Context, a cli.URI, argument string) (err error) {
 	u.bucket, err = u.store.GetBucket(ctx, a.BucketRef(), "")
-	// People write photos/holiday for s3://photos/holiday. In a, the parsed argument, photos is then the volume.
+	// People write photos/holiday for s3://photos/holiday. The parser has then taken photos for the volume.
 	key, isBarePath := strings.CutPrefix(argument, a.Volume+"/") // bare: without a scheme or a leading slash
 	if errors.Is(err, ozerr.VolumeNotFound) && isBarePath {
 		a = cli.URI{Volume: cli.S3Volume, Bucket: a.Volume, Key: key}
@@ -48,19 +48,25 @@ func (u *undo) selectKeys(ctx context.Context, name string) (found bool, err err
 	}
 	folder := strings.TrimSuffix(name, "/") + "/"
 	isFolder, err := u.exists(ctx, client.UndoOptions{Prefix: folder})
+	if err != nil {
+		return false, err
+	}
 	mayBeObject := name != folder && u.options.Prefix == "" // a slash at the end, or --prefix, asks for the folder
-	if err == nil && mayBeObject {
+	if mayBeObject {
 		u.options.SingleKey, err = u.exists(ctx, client.UndoOptions{Prefix: name, SingleKey: true})
+		if err != nil {
+			return false, err
+		}
 	}
 	if !u.options.SingleKey {
 		u.options.Prefix = folder + u.options.Prefix // --prefix applies inside of the folder
-		return isFolder, err
+		return isFolder, nil
 	}
 	u.options.Prefix = name
 	if isFolder {
 		fmt.Fprintf(u.s.Out, "This undo is for the object %q. For the folder, name %q.\n", name, folder)
 	}
-	return true, err
+	return true, nil
 }
 
 // exists reports whether the bucket, its history, or an earlier bucket with its name has the selected keys.

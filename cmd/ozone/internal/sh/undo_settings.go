@@ -142,6 +142,9 @@ func (u *undo) printSettingChanges(ctx context.Context) (names []string, err err
 	const dryRun = true
 	// Without a point in time, UndoSettings only lists the users, each with its first change.
 	list, err := u.store.UndoSettings(ctx, u.bucket.Ref(), client.UndoOptions{}, dryRun)
+	if err != nil {
+		return nil, err
+	}
 	for _, user := range slices.Backward(list.GetUsers()) {
 		fmt.Fprintf(u.s.Out, "Since %s, %s changed settings: %s.\n",
 			dayAndTime(time.Unix(0, user.First.DateNs), time.Now()), cli.OneLine(user.First.User),
@@ -151,12 +154,13 @@ func (u *undo) printSettingChanges(ctx context.Context) (names []string, err err
 	if len(names) > 0 {
 		fmt.Fprintln(u.s.Out, "An undo reverts settings only with --at and --settings.")
 	}
-	return names, err
+	return names, nil
 }
 
 // describeUndeletedSettings prints the recent changes of an undeleted bucket's settings, because an attacker may have
 // made them. It also warns that replication does not come back with the bucket.
 func (u *undo) describeUndeletedSettings(ctx context.Context) error {
+	// After an error, changed is empty, but the hint about locks is still printed.
 	changed, err := u.printSettingChanges(ctx)
 	if slices.ContainsFunc(changed, survivesDeletion) {
 		fmt.Fprintln(u.s.Out, "Check those settings now: they apply again, and may open the objects to others.")
@@ -183,9 +187,12 @@ func (u *undo) confirmLaterSettings(ctx context.Context) error {
 		return nil
 	}
 	changed, err := u.store.ChangedSettings(ctx, u.bucket.Ref(), u.options)
-	// The settings of replication do not come back with the bucket, so their changes do not matter.
-	if err != nil || !slices.ContainsFunc(changed, survivesDeletion) {
+	if err != nil {
 		return err
+	}
+	// The settings of replication do not come back with the bucket, so their changes do not matter.
+	if !slices.ContainsFunc(changed, survivesDeletion) {
+		return nil
 	}
 	fmt.Fprintln(u.s.Out, "The objects would come back under settings that are newer than that point in time.")
 	if u.confirm() == nil {

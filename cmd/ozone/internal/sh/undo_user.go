@@ -32,10 +32,13 @@ func (u *undo) checkUser(ctx context.Context) error {
 // isInIAM reports whether --by names an existing user or role.
 func (u *undo) isInIAM(ctx context.Context) (bool, error) {
 	if strings.HasPrefix(u.options.By, ompb.RolePrefix) {
-		// Version 0 asks for all documents. That of role/team/app is named role/app, without the role's path.
-		state, err := u.store.IAM(ctx, 0)
+		state, err := u.store.IAM(ctx, 0) // version 0 asks for all documents
+		if err != nil {
+			return false, err
+		}
+		// A document's name omits the role's path: role/team/app is stored as role/app.
 		name := ompb.RolePrefix + path.Base(u.options.By)
-		return slices.ContainsFunc(state.Documents, func(d client.IAMDocument) bool { return d.Name == name }), err
+		return slices.ContainsFunc(state.Documents, func(d client.IAMDocument) bool { return d.Name == name }), nil
 	}
 	_, err := u.store.GetUser(ctx, client.UserQuery{Name: u.options.By})
 	if errors.Is(err, ozerr.UserNotFound) {

@@ -42,14 +42,16 @@ func newVolumeCreateCommand(s *cli.Session) *cobra.Command {
   ozone sh volume create o3://om.example.com/vol1 -u alice
   ozone sh volume create vol1 --space-quota 10GB`,
 		RunE: s.OnURI(cli.ParseVolume, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
-			err := c.CreateVolume(ctx, a.Volume, owner)
-			hasQuota := quota.Bytes != nil || quota.Objects != nil
-			if err != nil || !hasQuota {
+			if err := c.CreateVolume(ctx, a.Volume, owner); err != nil {
 				return err
 			}
-			_, err = c.SetQuota(ctx, client.UsageScope{Volume: a.Volume}, quota)
-			// Wrap returns nil if the quota is set.
-			return ozerr.Wrap(ozerr.CodeOf(err), err, "volume %s exists now, but without a quota", a.Volume)
+			if quota.Bytes == nil && quota.Objects == nil {
+				return nil
+			}
+			if _, err := c.SetQuota(ctx, client.UsageScope{Volume: a.Volume}, quota); err != nil {
+				return ozerr.Wrap(ozerr.CodeOf(err), err, "volume %s exists now, but without a quota", a.Volume)
+			}
+			return nil
 		}),
 	}
 	cmd.Flags().StringVarP(&owner, "user", "u", "", "owner of the volume (default: you)")
@@ -115,14 +117,17 @@ func newVolumeDeleteCommand(s *cli.Session) *cobra.Command {
 			}
 			if recursive {
 				v, err := c.GetVolume(ctx, a.Volume)
-				if err == nil {
-					err = checkNoSnapshotsInVolume(ctx, a.Volume, c)
-				}
-				if err == nil && !yes {
-					err = cli.ConfirmBuckets(s, "the volume "+a.Volume+" with every bucket and key in it")
-				}
 				if err != nil {
 					return err
+				}
+				if err := checkNoSnapshotsInVolume(ctx, a.Volume, c); err != nil {
+					return err
+				}
+				if !yes {
+					what := "the volume " + a.Volume + " with every bucket and key in it"
+					if err := cli.ConfirmBuckets(s, what); err != nil {
+						return err
+					}
 				}
 				bar := cli.NewCounter(s.Err, int64(v.Usage.Objects), "delete "+v.Name)
 				defer bar.Close()
@@ -148,7 +153,7 @@ func checkNoSnapshotsInVolume(ctx context.Context, volume string, c cli.Cluster)
 // deleteBuckets deletes every bucket of the volume, page by page. It fails with BUCKET_NOT_EMPTY if
 // keys are written meanwhile.
 func deleteBuckets(ctx context.Context, volume string, threads int, c cli.Cluster, bar cli.Progress) error {
-	for more := true; more; {
+	for {
 		// Each listing starts at the beginning, because the buckets of the page before are gone.
 		page, truncated, err := c.ListBuckets(ctx, client.ListBucketsOptions{Volume: volume, Limit: cli.ListPage})
 		if err != nil {
@@ -171,9 +176,10 @@ func deleteBuckets(ctx context.Context, volume string, threads int, c cli.Cluste
 		if err := g.Wait(); err != nil {
 			return err
 		}
-		more = truncated
+		if !truncated {
+			return nil
+		}
 	}
-	return nil
 }
 
 // volumeJSON uses Ozone's field names. Volumes have no access control lists.

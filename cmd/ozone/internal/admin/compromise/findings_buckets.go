@@ -34,7 +34,7 @@ type bucketSearch struct {
 }
 
 // InBucket returns the thief's changes of a bucket that are still in effect. deletedID is 0 for a present bucket. Many
-// versions get one finding together, unless everyVersion is set.
+// versions get one finding together, unless everyVersion is set. An error comes with the findings so far.
 func (p *Plan) InBucket(ctx context.Context, c *client.Client, b client.Bucket, deletedID uint64,
 	everyVersion bool) ([]Finding, error) {
 	query := &ompb.ListOpenings{DeletedId: deletedID, Suspects: p.suspects, SinceNs: p.trace.since.UnixNano()}
@@ -181,7 +181,7 @@ func grantsIn(text string) string {
 			Permission string
 		}
 	}
-	_ = json.Unmarshal([]byte(text), &acl) // a private ACL is ""
+	_ = json.Unmarshal([]byte(text), &acl) // fails for a private ACL, whose text is "", and leaves acl empty
 	var words []string
 	for _, g := range acl.Grants {
 		if g.Grantee != acl.Owner {

@@ -88,9 +88,12 @@ func (t *trace) follow(ctx context.Context, c *client.Client, present []client.I
 // the operator may have changed it too. mark is IAM's record of the root passwords.
 func (t *trace) addRoot(ctx context.Context, c *client.Client, mark iam.Mark) error {
 	gateways, err := c.RunningGateways(ctx)
+	if err != nil {
+		return err
+	}
 	t.isRoot = slices.ContainsFunc(gateways, func(g *ompb.AnnounceGateway) bool { return g.RootName == t.stolenName })
 	if !t.isRoot {
-		return err
+		return nil
 	}
 	for _, g := range gateways {
 		// A password that was set before the compromise is the stolen one.
@@ -117,8 +120,11 @@ func (t *trace) addPerson(ctx context.Context, c *client.Client, present []clien
 		t.namesakes = iam.StateOf(present).PeopleNamed(t.stolenName)
 		return err
 	}
-	if t.person, err = iam.StateOf(present).FindPerson(recorded); t.person == nil {
+	if t.person, err = iam.StateOf(present).FindPerson(recorded); err != nil {
 		return err
+	}
+	if t.person == nil {
+		return nil
 	}
 	// Changes from before the store knew the person's name are recorded under the web identity.
 	for _, name := range []string{t.person.Actor, t.person.WebIdentity} {

@@ -46,11 +46,10 @@ func (s *session) newInfoCommand() *cobra.Command {
 				}
 			}
 			var response json.RawMessage
-			err := a.get(ctx, "info", nil, plainResponse, &response)
-			if err == nil {
-				err = json.Unmarshal(response, &info)
+			if err := a.get(ctx, "info", nil, plainResponse, &response); err != nil {
+				return err
 			}
-			if err != nil {
+			if err := json.Unmarshal(response, &info); err != nil {
 				return err
 			}
 			var text strings.Builder

@@ -18,6 +18,7 @@ import (
 
 // newClusterCommand returns the commands that export users and the settings of buckets, and import them.
 func (s *session) newClusterCommand() *cobra.Command {
+	// Both decoders also return the failures of a response that they can decode only in part.
 	importUsers := s.newImportCommand("Import users, groups, policies and access keys", "import-iam-v2",
 		func(response []byte) ([]string, error) {
 			var r api.ImportResult
@@ -56,6 +57,7 @@ func (s *session) newImportCommand(short, operation string,
 		if err != nil {
 			return err
 		}
+		// A response that was decoded only in part may still name failures. They take precedence over err.
 		failed, err := failures(response)
 		for _, f := range failed {
 			fmt.Fprintln(s.out, "not imported:", f)
@@ -80,7 +82,9 @@ func (s *session) newExportCommand(operation, nameSuffix string) *cobra.Command 
 		if err != nil {
 			return err
 		}
-		_, err = f.Write(zipped)
-		return s.printIfOK(cmp.Or(err, f.Sync(), f.Close()), "Exported to %s\n", name)
+		_, writeErr := f.Write(zipped)
+		syncErr := f.Sync()
+		closeErr := f.Close()
+		return s.printIfOK(cmp.Or(writeErr, syncErr, closeErr), "Exported to %s\n", name)
 	})
 }

@@ -43,8 +43,11 @@ func (k *keyFlags) addFlags(f *pflag.FlagSet) {
 	})
 	f.Func("expiry-duration", "`time` after which the key expires, such as 12h or 7d", func(text string) error {
 		lifetime, err := conf.ParseDuration(text)
+		if err != nil {
+			return err
+		}
 		k.expiry = new(time.Now().Add(lifetime))
-		return err
+		return nil
 	})
 }
 

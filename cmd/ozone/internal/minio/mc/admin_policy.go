@@ -42,6 +42,9 @@ func (s *session) newPolicyCommand() *cobra.Command {
 	list := s.adminCommand("list ALIAS", "List the policies", func(ctx context.Context, a *adminAPI, _ []string) error {
 		policies := map[string]json.RawMessage{}
 		err := a.get(ctx, "list-canned-policies", nil, plainResponse, &policies)
+		if err != nil {
+			return err
+		}
 		for _, name := range slices.Sorted(maps.Keys(policies)) {
 			err = errors.Join(err, s.print(document{"policy": name}, "%s\n", name))
 		}
@@ -81,7 +84,7 @@ func (s *session) newEntitiesCommand() *cobra.Command {
 	return cmd
 }
 
-// newAttachCommand returns the command "attach" or "detach", whichever name is.
+// newAttachCommand returns a command that attaches or detaches policies. name is "attach" or "detach".
 func (s *session) newAttachCommand(name string) *cobra.Command {
 	var user, groupName string
 	cmd := s.adminCommand(name+" ALIAS POLICY...", capital(name)+" policies",

@@ -58,10 +58,10 @@ func (s *session) newTraceCommand() *cobra.Command {
 				if ctx.Err() != nil { // Ctrl-C is the normal end
 					return nil
 				}
-				if err == nil {
-					err = json.Unmarshal(text, &r)
-				}
 				if err != nil {
+					return fmt.Errorf("the store has ended the stream: %w", err)
+				}
+				if err := json.Unmarshal(text, &r); err != nil {
 					return fmt.Errorf("the store has ended the stream: %w", err)
 				}
 				if path != "" && !wildcards(path).MatchString(strings.TrimPrefix(r.Path, "/")) {

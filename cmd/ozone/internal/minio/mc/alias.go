@@ -109,8 +109,9 @@ func parseHost(s string) (alias, error) {
 	a := alias{URL: s}
 	if at := strings.LastIndexByte(rest, '@'); at >= 0 {
 		a.URL = scheme + "://" + rest[at+1:]
-		a.AccessKey, a.SecretKey, _ = strings.Cut(rest[:at], ":")
-		a.SecretKey, a.SessionToken, _ = strings.Cut(a.SecretKey, ":")
+		user, passwordAndToken, _ := strings.Cut(rest[:at], ":")
+		a.AccessKey = user
+		a.SecretKey, a.SessionToken, _ = strings.Cut(passwordAndToken, ":")
 	}
 	return a, nil
 }
@@ -221,7 +222,8 @@ func (s *session) setAlias(ctx context.Context, name string, a alias) error {
 		return err
 	}
 	c.Aliases[name] = a
-	return s.printIfOK(s.save(c), "Added `%s` successfully.\n", name)
+	err = s.save(c)
+	return s.printIfOK(err, "Added `%s` successfully.\n", name)
 }
 
 func (s *session) newAliasListCommand() *cobra.Command {
@@ -260,7 +262,8 @@ func (s *session) newAliasRemoveCommand() *cobra.Command {
 			return noAlias(args[0])
 		}
 		delete(c.Aliases, args[0])
-		return s.printIfOK(s.save(c), "Removed `%s` successfully.\n", args[0])
+		err = s.save(c)
+		return s.printIfOK(err, "Removed `%s` successfully.\n", args[0])
 	})
 }
 

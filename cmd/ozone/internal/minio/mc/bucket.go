@@ -44,7 +44,8 @@ func (s *session) newMakeBucketCommand() *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, paths []string) (err error) {
 		for _, path := range paths {
 			if s.isNewFolder(path) {
-				err = s.printIfOK(os.MkdirAll(path, 0o777), "Bucket created successfully `%s`.\n", path)
+				err = os.MkdirAll(path, 0o777)
+				err = s.printIfOK(err, "Bucket created successfully `%s`.\n", path)
 			} else {
 				err = inStores(cmd, []string{path})
 			}
@@ -130,29 +131,29 @@ func (s *session) newTagCommand() *cobra.Command {
 	set := s.settingCommand("set ALIAS/BUCKET[/KEY] KEY1=VALUE1&KEY2=VALUE2", "Replace the tags",
 		func(ctx context.Context, t target, args []string) error {
 			isObject := t.key != ""
-			set, err := tags.Parse(args[0], isObject)
+			wanted, err := tags.Parse(args[0], isObject)
 			if err != nil {
 				return err
 			}
-			if t.key == "" {
-				err = t.SetBucketTagging(ctx, t.bucket, set)
+			if isObject {
+				err = t.PutObjectTagging(ctx, t.bucket, t.key, wanted, minio.PutObjectTaggingOptions{})
 			} else {
-				err = t.PutObjectTagging(ctx, t.bucket, t.key, set, minio.PutObjectTaggingOptions{})
+				err = t.SetBucketTagging(ctx, t.bucket, wanted)
 			}
 			return s.printIfOK(err, "Tags set for %s.\n", t)
 		})
 	list := s.bucketCommand("list ALIAS/BUCKET[/KEY]", "List the tags",
 		func(ctx context.Context, t target) (err error) {
-			var set *tags.Tags
+			var stored *tags.Tags
 			if t.key == "" {
-				set, err = t.GetBucketTagging(ctx, t.bucket)
+				stored, err = t.GetBucketTagging(ctx, t.bucket)
 			} else {
-				set, err = t.GetObjectTagging(ctx, t.bucket, t.key, minio.GetObjectTaggingOptions{})
+				stored, err = t.GetObjectTagging(ctx, t.bucket, t.key, minio.GetObjectTaggingOptions{})
 			}
 			if err != nil {
 				return err
 			}
-			values := set.ToMap()
+			values := stored.ToMap()
 			lines := ""
 			for _, key := range slices.Sorted(maps.Keys(values)) {
 				lines += key + " : " + values[key] + "\n"
@@ -223,7 +224,8 @@ func (s *session) newCORSCommand() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("%s must be XML, as \"mc cors set --help\" shows it: %w", args[0], err)
 			}
-			return s.printIfOK(t.SetBucketCors(ctx, t.bucket, c), "Set bucket CORS config successfully.\n")
+			err = t.SetBucketCors(ctx, t.bucket, c)
+			return s.printIfOK(err, "Set bucket CORS config successfully.\n")
 		})
 	set.Long = `Replace the rules with those in an XML file such as this one:
 
@@ -236,11 +238,11 @@ func (s *session) newCORSCommand() *cobra.Command {
   </CORSRule></CORSConfiguration>`
 	get := s.bucketCommand("get ALIAS/BUCKET", "Print the rules", func(ctx context.Context, t target) error {
 		c, err := t.GetBucketCors(ctx, t.bucket)
-		if err == nil && c == nil {
-			err = errors.New("the bucket has no CORS rules")
-		}
 		if err != nil {
 			return err
+		}
+		if c == nil {
+			return errors.New("the bucket has no CORS rules")
 		}
 		text, err := c.ToXML()
 		fmt.Fprintln(s.out, string(text))

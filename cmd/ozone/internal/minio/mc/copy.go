@@ -28,10 +28,10 @@ func (o *putOptions) addFlags(f *pflag.FlagSet) {
 func (o *putOptions) parse() (minio.PutObjectOptions, error) {
 	p := minio.PutObjectOptions{StorageClass: o.storageClass, UserMetadata: map[string]string{}}
 	for pair := range strings.SplitSeq(o.attributes, ";") {
-		name, value, ok := strings.Cut(pair, "=")
 		if pair == "" {
 			continue
 		}
+		name, value, ok := strings.Cut(pair, "=")
 		if !ok {
 			return p, fmt.Errorf("--attr: %q is not Name=value", pair)
 		}
@@ -44,10 +44,11 @@ func (o *putOptions) parse() (minio.PutObjectOptions, error) {
 	}
 	const isObject = true
 	set, err := tags.Parse(o.tags, isObject)
-	if err == nil {
-		p.UserTags = set.ToMap()
+	if err != nil {
+		return p, err
 	}
-	return p, err
+	p.UserTags = set.ToMap()
+	return p, nil
 }
 
 // headers are the standard headers of objects.
@@ -158,6 +159,9 @@ func (s *session) copyFile(ctx context.Context, source, to string, into bool, o 
 // folder, the copy goes into that folder and keeps its name. Otherwise the last part of the path is the new name.
 func (s *session) destination(ctx context.Context, to, name string, into bool) (folder, string, error) {
 	target, newName, err := s.split(to)
+	if err != nil {
+		return nil, name, err
+	}
 	if b, remote := target.(objects); remote && !into {
 		// Only the store knows whether a path without a slash, such as store/photos/2026, is a folder.
 		b.key += newName
@@ -170,12 +174,12 @@ func (s *session) destination(ctx context.Context, to, name string, into bool) (
 	}
 	switch {
 	case newName == "": // split has recognized the path as a folder
-		return target, name, err
+		return target, name, nil
 	case into: // the last part of the path belongs to the folder
 		target, err = s.folderAt(to)
 		return target, name, err
 	}
-	return target, newName, err
+	return target, newName, nil
 }
 
 // copyFolder copies the files in a folder that are wanted.

@@ -88,10 +88,15 @@ func (s *session) newEventAddCommand() *cobra.Command {
 			if exists && ignoreExisting {
 				return nil
 			}
-			if exists || !c.AddQueue(rule) { // AddQueue adds the rule, unless it overlaps with another one
-				return errors.New("there is such a rule already")
+			errDuplicate := errors.New("there is such a rule already")
+			if exists {
+				return errDuplicate
 			}
-			return s.printIfOK(t.SetBucketNotification(ctx, t.bucket, c), "Successfully added %s\n", args[0])
+			if added := c.AddQueue(rule); !added { // the rule overlaps with another one
+				return errDuplicate
+			}
+			err = t.SetBucketNotification(ctx, t.bucket, c)
+			return s.printIfOK(err, "Successfully added %s\n", args[0])
 		})
 	filter.addFlags(cmd.Flags())
 	cmd.Flags().BoolVarP(&ignoreExisting, "ignore-existing", "p", false, "succeed if there is such a rule")
@@ -186,7 +191,8 @@ func (s *session) newEventRemoveCommand() *cobra.Command {
 			if len(c.QueueConfigs) == before {
 				return fmt.Errorf("there is no rule for %s", args[0])
 			}
-			return s.printIfOK(t.SetBucketNotification(ctx, t.bucket, c), "Successfully removed %s\n", args[0])
+			err = t.SetBucketNotification(ctx, t.bucket, c)
+			return s.printIfOK(err, "Successfully removed %s\n", args[0])
 		})
 	cmd.Flags().BoolVar(&force, "force", false, "remove all rules")
 	return cmd

@@ -184,8 +184,8 @@ func (b objects) get(ctx context.Context, name string) (io.ReadCloser, minio.Put
 	}
 	info := o.info
 	options.UserMetadata = info.UserMetadata
-	for _, name := range headers {
-		setHeader(&options, name, info.Metadata.Get(name))
+	for _, header := range headers {
+		setHeader(&options, header, info.Metadata.Get(header))
 	}
 	if options.ServerSideEncryption, err = encryptionOf(info); err != nil {
 		return nil, options, 0, errors.Join(err, o.Close())
@@ -255,9 +255,9 @@ func (s *session) split(p string) (folder, string, error) {
 	if err != nil {
 		return nil, "", err
 	}
-	slash := strings.LastIndexByte(t.key, '/') + 1
-	name := t.key[slash:]
-	t.key = t.key[:slash]
+	nameStart := strings.LastIndexByte(t.key, '/') + 1
+	name := t.key[nameStart:]
+	t.key = t.key[:nameStart]
 	return objects{t}, name, nil
 }
 

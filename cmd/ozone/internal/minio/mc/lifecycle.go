@@ -118,8 +118,13 @@ func parseRules(in io.Reader) (*lifecycle.Configuration, error) {
 		conditions := []bool{
 			!f.And.IsEmpty(), !f.Tag.IsEmpty(), f.Prefix != "", f.ObjectSizeLessThan > 0, f.ObjectSizeGreaterThan > 0,
 		}
-		present := slices.DeleteFunc(conditions, func(isSet bool) bool { return !isSet })
-		if len(present) > 1 {
+		present := 0
+		for _, isSet := range conditions {
+			if isSet {
+				present++
+			}
+		}
+		if present > 1 {
 			return nil, fmt.Errorf(`the filter of rule %q has several conditions: put them all into "And"`, r.ID)
 		}
 	}

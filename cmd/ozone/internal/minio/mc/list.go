@@ -285,8 +285,8 @@ func (s *session) printUsage(ctx context.Context, t target, depth int, versions 
 	for _, name := range slices.SortedFunc(maps.Keys(folders), subfoldersFirst) {
 		u := folders[name]
 		d := document{"prefix": name, "size": u.bytes, "objects": u.objects}
-		if err := s.print(d, "%s\t%s\t%s\n", size(u.bytes), english.Plural(int(u.objects), "object", ""),
-			name); err != nil {
+		objects := english.Plural(int(u.objects), "object", "")
+		if err := s.print(d, "%s\t%s\t%s\n", size(u.bytes), objects, name); err != nil {
 			return err
 		}
 	}

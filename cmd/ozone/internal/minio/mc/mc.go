@@ -111,7 +111,7 @@ func adviceIfUnknown(cmd *cobra.Command) string {
 		cmd.CommandPath())
 }
 
-// errorText returns the text to print for an error. An error of S3 gets its code, and an ozerr.Error loses its own.
+// errorText returns the text to print for an error. It shows the code of an S3 error, but not that of an ozerr.Error.
 func errorText(err error) string {
 	var response minio.ErrorResponse
 	var network *net.OpError

@@ -253,22 +253,22 @@ func spareSource(ctx context.Context, from, to folder, extra map[string]entry) {
 // removeExtra deletes the files that the source does not have, except excluded ones.
 func (s *session) removeExtra(ctx context.Context, to folder, extra map[string]entry, m *mirroring) error {
 	// Of the conditions, only --exclude applies here, and not the ages.
-	wanted, err := (&filter{exclude: m.exclude}).matcher(time.Now())
+	mayRemove, err := (&filter{exclude: m.exclude}).matcher(time.Now())
 	if err != nil {
 		return err
 	}
 	for _, name := range slices.Sorted(maps.Keys(extra)) {
-		if !wanted(name, extra[name]) {
+		if !mayRemove(name, extra[name]) {
 			continue
 		}
-		done := "Would remove"
+		verb := "Would remove"
 		if !m.dryRun {
 			if err := to.remove(ctx, name); err != nil {
 				return err
 			}
-			done = "Removed"
+			verb = "Removed"
 		}
-		if err := s.printf("%s `%s/%s`.\n", done, strings.TrimRight(to.String(), "/"), name); err != nil {
+		if err := s.printf("%s `%s/%s`.\n", verb, strings.TrimRight(to.String(), "/"), name); err != nil {
 			return err
 		}
 	}

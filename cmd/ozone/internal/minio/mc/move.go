@@ -19,10 +19,11 @@ func (s *session) newMoveCommand() *cobra.Command {
 	cmd := command("mv SOURCE TARGET", "Copy a file or an object and delete the original",
 		func(ctx context.Context, args []string) error {
 			if recursive {
-				switch _, isFile, err := s.statFile(ctx, args[0]); {
-				case err != nil:
+				_, isFile, err := s.statFile(ctx, args[0])
+				if err != nil {
 					return err
-				case !isFile:
+				}
+				if !isFile {
 					return s.moveFolder(ctx, args[0], args[1])
 				}
 			}

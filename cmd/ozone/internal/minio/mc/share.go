@@ -71,8 +71,10 @@ func curlForUpload(ctx context.Context, t target, lifetime time.Duration, isPref
 		key += "<NAME>" // for the user to fill in
 		allowKey = form.SetKeyStartsWith
 	}
-	err := errors.Join(form.SetBucket(t.bucket), allowKey(t.key), form.SetExpires(time.Now().UTC().Add(lifetime)))
-	if err != nil {
+	bucketErr := form.SetBucket(t.bucket)
+	keyErr := allowKey(t.key)
+	expiryErr := form.SetExpires(time.Now().UTC().Add(lifetime))
+	if err := errors.Join(bucketErr, keyErr, expiryErr); err != nil {
 		return "", err
 	}
 	address, fields, err := t.PresignedPostPolicy(ctx, form)

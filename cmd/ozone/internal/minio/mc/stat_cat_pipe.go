@@ -107,7 +107,8 @@ func (s *session) newHeadCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return errors.Join(copyLines(cli.Raw(s.out), bufio.NewReader(o), lines), o.Close())
+			err = copyLines(cli.Raw(s.out), bufio.NewReader(o), lines)
+			return errors.Join(err, o.Close())
 		})
 	cmd.Flags().IntVarP(&lines, "lines", "n", 10, "`number` of lines")
 	return s.withRewind(s.withVersion(cmd), forAllPaths)
@@ -116,17 +117,18 @@ func (s *session) newHeadCommand() *cobra.Command {
 // copyLines copies the first n lines, which may be longer than the buffer.
 func copyLines(w io.Writer, r *bufio.Reader, n int) error {
 	for n > 0 {
-		piece, err := r.ReadSlice('\n')
+		piece, readErr := r.ReadSlice('\n')
 		if _, err := w.Write(piece); err != nil {
 			return err
 		}
 		switch {
-		case err == nil:
+		case readErr == nil:
 			n--
-		case errors.Is(err, io.EOF):
+		case errors.Is(readErr, bufio.ErrBufferFull): // the line goes on in the next piece
+		case errors.Is(readErr, io.EOF):
 			return nil
-		case !errors.Is(err, bufio.ErrBufferFull):
-			return err
+		default:
+			return readErr
 		}
 	}
 	return nil

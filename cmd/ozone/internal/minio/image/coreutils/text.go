@@ -19,14 +19,16 @@ import (
 
 // withInput returns a program that reads one file, or standard input.
 func withInput(run func(in *bufio.Reader) error) func([]string) error {
-	return func(args []string) (err error) {
-		in := os.Stdin
+	return func(args []string) error {
 		if len(args) > 1 {
 			return errUsage
-		} else if len(args) == 1 && args[0] != "-" {
-			if in, err = os.Open(args[0]); err != nil {
-				return err
-			}
+		}
+		if len(args) == 0 || args[0] == "-" {
+			return run(bufio.NewReader(os.Stdin))
+		}
+		in, err := os.Open(args[0])
+		if err != nil {
+			return err
 		}
 		return run(bufio.NewReader(in))
 	}
@@ -40,9 +42,10 @@ func withLines(change func(lines []string) ([]string, error)) func([]string) err
 			return err
 		}
 		lines, err := change(strings.Split(strings.TrimSuffix(string(text), "\n"), "\n"))
-		if err == nil {
-			_, err = fmt.Println(strings.Join(lines, "\n"))
+		if err != nil {
+			return err
 		}
+		_, err = fmt.Println(strings.Join(lines, "\n"))
 		return err
 	})
 }
@@ -55,15 +58,17 @@ func head(f *pflag.FlagSet) func([]string) error {
 			_, err = io.Copy(os.Stdout, io.LimitReader(in, int64(*size)))
 			return err
 		}
-		for n := *lines; n > 0 && err == nil; n-- {
-			var line string
-			line, err = in.ReadString('\n')
-			fmt.Print(line)
+		for range *lines {
+			line, err := in.ReadString('\n')
+			fmt.Print(line) // a last line without a newline comes together with io.EOF
+			if err == io.EOF {
+				return nil
+			}
+			if err != nil {
+				return err
+			}
 		}
-		if err == io.EOF {
-			return nil
-		}
-		return err
+		return nil
 	})
 }
 
@@ -102,6 +107,9 @@ func cut(f *pflag.FlagSet) func([]string) error {
 	characters := f.StringP("characters", "c", "", "")
 	return withLines(func(lines []string) ([]string, error) {
 		selected, err := parseRanges(*fields + *characters) // only one of the two is given
+		if err != nil {
+			return nil, err
+		}
 		if *characters != "" {
 			*delimiter = "" // splits after each character
 		}
@@ -116,7 +124,7 @@ func cut(f *pflag.FlagSet) func([]string) error {
 				lines[i] = strings.Join(kept, *delimiter)
 			}
 		}
-		return lines, err
+		return lines, nil
 	})
 }
 
@@ -130,14 +138,19 @@ func parseRanges(list string) (selected func(n int) bool, err error) {
 		if !isRange {
 			to = from
 		}
-		first, invalidFirst := strconv.Atoi(cmp.Or(from, "1"))
-		last, invalidLast := strconv.Atoi(to)
+		first, err := strconv.Atoi(cmp.Or(from, "1"))
+		if err != nil {
+			return nil, err
+		}
+		last, err := strconv.Atoi(to)
+		if err != nil {
+			return nil, err
+		}
 		ranges = append(ranges, [2]int{first, last})
-		err = cmp.Or(err, invalidFirst, invalidLast)
 	}
 	return func(n int) bool {
 		return slices.ContainsFunc(ranges, func(r [2]int) bool { return r[0] <= n && n <= r[1] })
-	}, err
+	}, nil
 }
 
 // sortLines implements sort. With -n, it compares the numbers at the start of the lines.
@@ -205,7 +218,8 @@ func wc(f *pflag.FlagSet) func([]string) error {
 		} else if *words {
 			n = len(bytes.Fields(text))
 		}
-		fmt.Println(strings.Join(append([]string{strconv.Itoa(n)}, f.Args()...), " "))
+		countAndFiles := append([]string{strconv.Itoa(n)}, f.Args()...)
+		fmt.Println(strings.Join(countAndFiles, " ")) // after an error, this counts what could be read
 		return err
 	})
 }

@@ -93,7 +93,8 @@ func Main(ctx context.Context, args []string, out, errs io.Writer) int {
 	code := 0
 	printsErrors := !o.silent || o.showError
 	for _, url := range f.Args() {
-		failed, ok := errors.AsType[failure](o.get(ctx, url, out))
+		err := o.get(ctx, url, out)
+		failed, ok := errors.AsType[failure](err)
 		code = failed.code // 0 after a success; the last URL decides
 		if ok && printsErrors {
 			fmt.Fprintln(errs, failed)

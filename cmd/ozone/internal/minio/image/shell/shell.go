@@ -115,20 +115,22 @@ func run(ctx context.Context, script io.Reader, name string, params []string) in
 		return exitUsage
 	}
 	keepName(program)
-	var t traps // t.intercept sees each command, and keeps that of "trap COMMAND TERM" in t.onStop
+	var t traps // for "trap COMMAND TERM", t.intercept stores COMMAND in t.onStop
 	runner, err := newRunner(interp.Params(params...), interp.CallHandler(t.intercept))
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "sh:", err)
 		return exitUsage
 	}
-	code := exitCode(ctx, runner.Run(ctx, program))
+	err = runner.Run(ctx, program)
+	code := exitCode(ctx, err)
 	// A signal always stops the script and its programs. The command of a trap runs after that.
 	command := t.onStop.Load()
 	hasTrap := command != nil && *command != "-" // "trap - TERM" removes the trap
 	if ctx.Err() != nil && hasTrap {
 		ctx := context.WithoutCancel(ctx)
-		if program, err = syntax.NewParser().Parse(strings.NewReader(*command), "trap"); err == nil {
-			err = runner.Run(ctx, program)
+		trap, err := syntax.NewParser().Parse(strings.NewReader(*command), "trap")
+		if err == nil {
+			err = runner.Run(ctx, trap)
 		}
 		trapCode := exitCode(ctx, err)
 		if runner.Exited() { // as after trap "exit 0" TERM
