@@ -118,11 +118,12 @@ func (s *Server) ListBlocks(ctx context.Context, req *dnpb.ListBlocksRequest) (*
 		}
 	}
 	resp, err := s.set.List(ctx, req)
-	if err == nil {
-		resp.Damage = damage
-		resp.Mended = mended
+	if err != nil {
+		return resp, err
 	}
-	return resp, err
+	resp.Damage = damage
+	resp.Mended = mended
+	return resp, nil
 }
 
 // checkNode refuses a call for another datanode. A client may use an address that used to belong to another

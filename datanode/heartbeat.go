@@ -121,7 +121,10 @@ func (l *link) run(ctx context.Context) {
 		l.alive.Store(true)
 		if again { // om wants the next heartbeat at once
 			ticks.Wait(ctx, coalesceTime, l.wake)
-		} else if ticks.Wait(ctx, untilHeartbeat(l.s.cfg.Heartbeat), l.wake) {
+			continue
+		}
+		stillRunning := ticks.Wait(ctx, untilHeartbeat(l.s.cfg.Heartbeat), l.wake)
+		if stillRunning {
 			ticks.Sleep(ctx, coalesceTime) // so that a burst of changes shares one heartbeat
 		}
 	}

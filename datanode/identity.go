@@ -341,9 +341,11 @@ func (id *identity) writeDirs(known map[string]bool) error {
 	slices.Sort(all)
 	text := strings.Join(all, "\n")
 	for _, dir := range id.dirs {
-		if stored, err := id.read(dir, dirsFile); err != nil {
+		stored, err := id.read(dir, dirsFile)
+		if err != nil {
 			return err
-		} else if stored == text {
+		}
+		if stored == text {
 			continue
 		}
 		if err := id.write(dir, dirsFile, text); err != nil {

@@ -29,10 +29,12 @@ func (s *Server) checkOM(ctx context.Context, l *link, response *dnpb.HeartbeatR
 	if cluster == "" { // the om names no cluster, so there is nothing to compare
 		return nil
 	}
-	if own, err := s.joinCluster(ctx, cluster, recovery); err != nil {
+	ownCluster, err := s.joinCluster(ctx, cluster, recovery)
+	if err != nil {
 		return err
-	} else if own != cluster {
-		return fmt.Errorf("%w: %s belongs to cluster %s, this datanode to %s", errForeignOM, l, cluster, own)
+	}
+	if ownCluster != cluster {
+		return fmt.Errorf("%w: %s belongs to cluster %s, this datanode to %s", errForeignOM, l, cluster, ownCluster)
 	}
 	if response.GetAdopt() { // an operator has approved this om's recovery
 		if err := s.followRecovery(recovery); err != nil {
@@ -58,8 +60,12 @@ func (s *Server) joinCluster(ctx context.Context, cluster string, recovery uint6
 		return own, nil
 	}
 	if s.cfg.Cluster != nil {
-		if ofMajority, err := s.cfg.Cluster.Cluster(ctx); err != nil || ofMajority != cluster {
-			return ofMajority, err // the caller then ignores this om
+		ofMajority, err := s.cfg.Cluster.Cluster(ctx)
+		if err != nil {
+			return ofMajority, err
+		}
+		if ofMajority != cluster {
+			return ofMajority, nil // the caller then ignores the om that has named cluster
 		}
 	}
 	if s.joining.LockContext(ctx) != nil {

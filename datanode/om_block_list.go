@@ -109,19 +109,22 @@ func usedButAbsent(ctx context.Context, leader client.Submitter, id, after uint6
 		return nil, nil
 	}
 	again, err := listBlocksAtOM(ctx, leader, id, after, defaultPageSize)
+	if err != nil {
+		return nil, err
+	}
 	for _, b := range again.GetBlocks() {
 		if absent[b.GetLocal()] && !b.GetFreed() {
 			locals = append(locals, b.GetLocal())
 		}
 	}
-	return locals, err
+	return locals, nil
 }
 
 // storedBlocks returns the blocks of a container with ids in (after, last].
 func (s *Server) storedBlocks(ctx context.Context, id store.LogID,
 	after, last uint64) (map[uint64]store.Block, error) {
 	blocks := map[uint64]store.Block{}
-	for more := true; more; {
+	for {
 		req := &dnpb.ListBlocksRequest{Container: id.Container, Shard: uint32(id.Shard), AfterLocal: after}
 		page, err := s.set.List(ctx, req)
 		if err != nil {
@@ -135,9 +138,10 @@ func (s *Server) storedBlocks(ctx context.Context, id store.LogID,
 			blocks[local] = store.Block{Local: local, Length: b.GetLength(), CRC: b.GetCrc32C()}
 			after = local
 		}
-		more = page.GetTruncated()
+		if !page.GetTruncated() {
+			return blocks, nil
+		}
 	}
-	return blocks, nil
 }
 
 // isInReplicaSet reports whether om lists this datanode's replica or shard for the container.

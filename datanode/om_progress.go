@@ -82,11 +82,14 @@ func (l *latestOM) acceptLeader(reported omState) bool {
 func (l *latestOM) load(fsys vfs.FS, dirs []string) {
 	for _, dir := range dirs {
 		b, err := vfs.ReadFile(fsys, path.Join(dir, omStateFile), maxIDFile)
-		text, ok := crc32c.ParseLine(string(b))
-		var o omState
-		if err != nil || !ok {
+		if err != nil {
 			continue
 		}
+		text, ok := crc32c.ParseLine(string(b))
+		if !ok {
+			continue
+		}
+		var o omState
 		_, err = fmt.Sscanf(text, "recovery %d entry %d", &o.recovery, &o.acknowledged)
 		if err == nil && l.state.before(o) {
 			l.state = o
@@ -105,19 +108,22 @@ func RecoveryOf(dir string) uint64 {
 // keepOMState writes the latest state to a file from time to time, and when ctx ends. written is the state that was
 // loaded at the start.
 func (s *Server) keepOMState(ctx context.Context, written omState) {
-	for isRunning := true; isRunning; {
-		isRunning = ticks.Sleep(ctx, ticks.UntilNext(omStateInterval))
+	saveIfChanged := func() {
 		current := s.latest.get()
 		if current == written {
-			continue
+			return
 		}
 		if err := s.saveOMState(); err != nil {
 			s.log.Warn().Err(err).Msg("could not write how far the metadata has got, will retry")
 			s.set.NoteError(err) // has the disks checked after an I/O error
-			continue
+			return
 		}
 		written = current
 	}
+	for ticks.Sleep(ctx, ticks.UntilNext(omStateInterval)) {
+		saveIfChanged()
+	}
+	saveIfChanged()
 }
 
 // saveOMState writes the latest state to the first disk that works.

@@ -81,7 +81,8 @@ func (o *orders) concludeFullRepair(ctx context.Context, what *dnpb.ReconcileCon
 	log := logOf(what)
 	// om orders a full repair only for closed containers. Yet this replica may be open if om did not know of it, for
 	// example because the datanode came back with another id.
-	err := cmp.Or(o.s.set.CloseLog(ctx, log), repairErr)
+	closeErr := o.s.set.CloseLog(ctx, log)
+	err := cmp.Or(closeErr, repairErr)
 	if errors.Is(err, ozerr.BlockNotFound) {
 		o.s.compare.rememberIncomplete(what.GetContainer()) // a later leader must be told too
 	}
@@ -179,7 +180,7 @@ func (r *reconcile) reconcileAll(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		last := lastOf(page)
+		last := lastOf(page) // math.MaxUint64 for the final page
 		if err := r.reconcilePage(ctx, page, after, last, r.order.GetVerify()); err != nil {
 			return err
 		}

@@ -188,9 +188,10 @@ func (r *reconcile) bytesToStore(ctx context.Context, length uint64, sums []uint
 		buf := make([]byte, min(fetchStep, length))
 		off := uint64(0)
 		return length, func(n int) ([]byte, error) {
-			err := cmp.Or(r.throttle(ctx, n), read(buf[:n], off))
+			throttleErr := r.throttle(ctx, n)
+			readErr := read(buf[:n], off)
 			off += uint64(n)
-			return buf[:n], err
+			return buf[:n], cmp.Or(throttleErr, readErr)
 		}
 	}
 	scheme := ompb.SchemeOfShard(r.shard)

@@ -37,7 +37,8 @@ func (o *orders) repairAndHeal(ctx context.Context, what *dnpb.ReconcileContaine
 		if err != nil {
 			return err
 		}
-		return healed.attachTo(o.repairLog(ctx, what))
+		err = o.repairLog(ctx, what)
+		return healed.attachTo(err)
 	}
 	err := o.repairLog(ctx, what)
 	if !errors.Is(err, ozerr.DiskFull) {
@@ -63,7 +64,7 @@ func (o *orders) healInPlace(ctx context.Context, what *dnpb.ReconcileContainer)
 	r := o.newReconcile(whole, repair)
 	err = r.run(ctx)
 	// With lost blocks, the old log must stay if it may still hide their bytes.
-	if _, lacks := errors.AsType[*lostError](err); lacks {
+	if _, hasLostBlocks := errors.AsType[*lostError](err); hasLostBlocks {
 		return healing{lost: r.lost}, r.checkOldLogMayGo()
 	}
 	return healing{readable: err == nil}, ctx.Err()

@@ -222,8 +222,11 @@ func (s *Server) copyChanges(ctx context.Context) (isBaseDue bool, err error) {
 		want := &ompb.GetBackup{AtLeast: acknowledged, Have: chain.Last.Index, Term: chain.Last.Term,
 			Cluster: chain.Last.Cluster, Recovery: chain.Last.Recovery}
 		path, h, err := s.fetchBackup(ctx, oms, want, chain.Dir())
-		if path == "" { // the fetch has failed, or there is nothing new
+		if err != nil {
 			return false, err
+		}
+		if path == "" { // there is nothing new
+			return false, nil
 		}
 		chain.Last = ombackup.File{Path: path, Header: h}
 		s.lastBackup.Store(new(chain))

@@ -152,13 +152,15 @@ func (c *container) loadCheckpoint() (checkpoint, index, error) {
 		x.countAll(rows)
 		x.stored.add(page)
 	})
+	if err != nil {
+		return cp, x, err
+	}
 	// A crash after a repair or a compaction can leave the checkpoint of the previous log.
-	isOfThisLog := cp.Container == c.id && cp.Salt == c.salt
-	if err == nil && !isOfThisLog {
-		err = fmt.Errorf("%w: checkpoint of another log", format.ErrInvalid)
+	if cp.Container != c.id || cp.Salt != c.salt {
+		return cp, x, fmt.Errorf("%w: checkpoint of another log", format.ErrInvalid)
 	}
 	x.stored.covered = cp.covered
-	return cp, x, err
+	return cp, x, nil
 }
 
 // repairCheckpoint writes the checkpoint again if it is damaged, or if a closed container lacks it.

@@ -63,8 +63,11 @@ func (c *container) prefetchRun(ctx context.Context, req *dnpb.ReadRequest) {
 	ctx, cancel := context.WithTimeout(ctx, prefetchWait)
 	defer cancel()
 	r, err := c.awaitLookup(ctx, req.GetBlock().GetLocal())
+	if err != nil {
+		return
+	}
 	isLastChunk := from+copyStep >= uint64(r.length) // then no seek is saved
-	if err != nil || isLastChunk {
+	if isLastChunk {
 		return
 	}
 	grant, err := c.disk.awaitRead(ctx, req, runBytes)

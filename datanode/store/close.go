@@ -150,7 +150,8 @@ func (c *container) stop(ctx context.Context) error {
 			err = nil
 		}
 	}
-	return errors.Join(err, c.release(ozerr.New(ozerr.Unavailable, "the datanode is stopping")))
+	releaseErr := c.release(ozerr.New(ozerr.Unavailable, "the datanode is stopping"))
+	return errors.Join(err, releaseErr)
 }
 
 // release waits for the sync loop and closes the file. Later writes fail with cause. The

@@ -151,13 +151,13 @@ func (s *Set) CompactIfShort(ctx context.Context, dir string, rule Compaction,
 }
 
 // dueForCompaction returns the containers to compact. The emptiest come first, because they free space for the others.
-// With onlyIfShort, there are none unless the disk is short of space.
+// With onlyIfShort, there are none unless the disk is short of space. The rule is adapted to the disk: the fuller it
+// is, the fewer dead bytes make a compaction worthwhile.
 func (s *Set) dueForCompaction(dir string, rule Compaction, onlyIfShort bool) (due []*container) {
 	i := slices.IndexFunc(s.disks, func(d *disk) bool { return d.Dir == dir && d.isolationErr() == nil })
 	if i < 0 {
 		return nil
 	}
-	// The fuller the disk, the fewer dead bytes make a compaction worthwhile. forDisk lowers the rule accordingly.
 	capacity, free := s.disks[i].lastSpace()
 	if onlyIfShort && !isBackfillFull(capacity, free) {
 		return nil
@@ -172,7 +172,7 @@ func (s *Set) dueForCompaction(dir string, rule Compaction, onlyIfShort bool) (d
 		}
 		if ratio, worth := c.worthCompacting(rule); worth {
 			due = append(due, c)
-			ratios[c] = ratio
+			ratios[c] = ratio // the dead fraction of the log
 		}
 	}
 	slices.SortStableFunc(due, func(a, b *container) int { return cmp.Compare(ratios[b], ratios[a]) })

@@ -64,9 +64,10 @@ func (c *container) importBlock(ctx context.Context, b Block, hasCRC bool, read 
 			b.CRC = crc32c.Combine(b.CRC, in.crc, int64(n))
 			in.blockCRC = b.CRC
 		}
-		if err = c.disk.yieldToClients(ctx); err == nil {
-			isDeleted, err = c.importChunk(ctx, &p, in)
+		if err := c.disk.yieldToClients(ctx); err != nil {
+			return err
 		}
+		isDeleted, err = c.importChunk(ctx, &p, in) // replaces p, which advances p.length
 		return err
 	}
 	endTurn := func() {}
@@ -218,11 +219,14 @@ func (c *container) copyBlock(ctx context.Context, from *container, r row, read 
 	buf := make([]byte, min(copyStep, m.Length))
 	b := Block{r.local, uint64(r.length), r.crc}
 	return c.importBlock(ctx, b, crcKnown, func(off uint64, n int) ([]byte, []uint32, error) {
-		if err := cmp.Or(throttle(ctx, n), from.disk.yieldToClients(ctx)); err != nil {
+		throttleErr := throttle(ctx, n)
+		yieldErr := from.disk.yieldToClients(ctx)
+		if err := cmp.Or(throttleErr, yieldErr); err != nil {
 			return nil, nil, err
 		}
 		units := (n + format.Unit - 1) / format.Unit
 		sums := m.Sums[off/format.Unit:][:units]
-		return buf[:n], sums, from.disk.do(ctx, func() error { return read(m, off, buf[:n]) })
+		err := from.disk.do(ctx, func() error { return read(m, off, buf[:n]) })
+		return buf[:n], sums, err
 	})
 }

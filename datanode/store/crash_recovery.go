@@ -121,10 +121,12 @@ func (s *Set) openContainer(id LogID, d *disk, has foundFiles) (*container, erro
 		return nil, err
 	}
 	c := s.newContainer(id.header(), d, f)
-	if err := c.load(has); lacksDescriptors(err) { // says nothing about the log
+	err = c.load(has)
+	if lacksDescriptors(err) { // a lack of file descriptors says nothing about the log
 		return nil, errors.Join(err, f.Close())
-	} else if err != nil {
-		_ = c.fail(err)
+	}
+	if err != nil {
+		_ = c.fail(err) // the container keeps the error, and becomes unhealthy
 	}
 	c.saveReplayedRows() // moves a large index from memory into a checkpoint
 	c.markForReport()

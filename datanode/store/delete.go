@@ -49,10 +49,10 @@ func (s *Set) Delete(ctx context.Context, blocks []*commonpb.BlockID) error {
 func (s *Set) deleteIn(ctx context.Context, id LogID, locals []uint64) error {
 	for {
 		c, err := s.findOrBuilding(id)
-		if err == nil {
-			err = c.disk.hangErr()
-		}
 		if err != nil {
+			return err
+		}
+		if err := c.disk.hangErr(); err != nil {
 			return err
 		}
 		err = c.disk.do(ctx, func() error {
@@ -140,7 +140,7 @@ func (s *Set) DeleteContainer(ctx context.Context, id LogID) error {
 	}
 	s.mu.Lock()
 	c := s.byID[id]
-	// A repair that is creating the log misses this entry when it finishes. It then fails, and removes its file.
+	// A repair may be creating the log. Without this entry, it fails at its end and removes its file.
 	delete(s.building, id)
 	s.mu.Unlock()
 	if c == nil {

@@ -19,8 +19,11 @@ func (s *Set) ProbeDisks(ctx context.Context, write bool) error {
 			return nil
 		}
 		return d.do(ctx, func() error {
-			if err := d.probe(ctx, write, s.opt.Check.Size); err != nil || !write {
+			if err := d.probe(ctx, write, s.opt.Check.Size); err != nil {
 				return err
+			}
+			if !write {
+				return nil
 			}
 			return s.markLostLogs(ctx, d)
 		})

@@ -216,10 +216,10 @@ func merge(newer, older []row) []row {
 		before, isThere := slices.BinarySearchFunc(older, r.local, byLocal)
 		all = append(all, older[:before]...)
 		all = append(all, r)
-		if isThere {
-			before++
-		}
 		older = older[before:]
+		if isThere {
+			older = older[1:] // r replaces this row
+		}
 	}
 	return append(all, older...)
 }

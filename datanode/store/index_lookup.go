@@ -25,12 +25,16 @@ func (c *container) rowOf(local uint64, from source) (r row, known bool, err err
 			return r, known, c.unreadErr // nil, unless the start could not read the log
 		}
 		rows, err := c.page(stored, stored.pageOf(local), from)
+		if err == errSuperseded {
+			continue
+		}
+		if err != nil {
+			return row{}, false, err
+		}
 		if i, ok := slices.BinarySearchFunc(rows, local, byLocal); ok {
 			return rows[i], true, nil
 		}
-		if err != errSuperseded {
-			return row{}, false, err // nil if the page simply lacks the block
-		}
+		return row{}, false, nil
 	}
 }
 
@@ -115,7 +119,7 @@ func (c *container) notInMemory(locals []uint64) (rest []uint64) {
 		return nil
 	}
 	for _, local := range locals {
-		if _, isPinned := c.index.get(local); !isPinned {
+		if _, inMemory := c.index.get(local); !inMemory {
 			rest = append(rest, local)
 		}
 	}
@@ -149,7 +153,10 @@ func (c *container) rowsFrom(first uint64) (rows []row, last uint64, err error) 
 	if err == errSuperseded { // a newer checkpoint was written meanwhile
 		return c.rowsFrom(first)
 	}
-	return merge(changed, between(page, first, last)), last, err
+	if err != nil {
+		return nil, last, err
+	}
+	return merge(changed, between(page, first, last)), last, nil
 }
 
 // allRows yields the rows with ids above after in order, also those of deleted blocks, and ends after an error. It may

@@ -122,13 +122,16 @@ func (c *container) page(x *storedIndex, n int, from source) ([]row, error) {
 	rows, err := c.readPage(x, n)
 	if err != nil {
 		// The log has the same rows. They are cloned, so that a cached page does not keep the whole index in memory.
-		rows, err = c.rebuildIndex(x, err)
-		rows = slices.Clone(between(rows, x.pages[n].first, x.lastOf(n)))
+		all, rebuildErr := c.rebuildIndex(x, err)
+		if rebuildErr != nil {
+			return nil, rebuildErr
+		}
+		rows = slices.Clone(between(all, x.pages[n].first, x.lastOf(n)))
 	}
-	if err == nil && from == fromDisk { // not with fromDiskOnce: a pass over all pages would flood the cache
+	if from == fromDisk { // not with fromDiskOnce: a pass over all pages would flood the cache
 		c.pages.Add(pageKey{x, n}, rows)
 	}
-	return rows, err
+	return rows, nil
 }
 
 // readPage reads page n of the checkpoint x from its file, and verifies it. Only the last page may have fewer rows than

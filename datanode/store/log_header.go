@@ -29,10 +29,11 @@ func (c *container) loadHeader() (lost bool, err error) {
 			err = fmt.Errorf("%w, and so is the first record: %w", format.ErrHeaderLost, err)
 		}
 	}
-	if err == nil {
-		c.setHeader(h)
+	if err != nil {
+		return lost, err
 	}
-	return lost, err
+	c.setHeader(h)
+	return lost, nil
 }
 
 // recoverHeader reads the copy of the header. Without a copy it recovers only the salt, which is all that reads and
@@ -71,10 +72,12 @@ func (c *container) saltOfCheckpoint() (uint64, error) {
 	// (%v), and the caller does not take the checkpoint for lost.
 	if errors.Is(err, sectors.ErrBad) {
 		return 0, fmt.Errorf("the salt of the checkpoint cannot be read: %v", err)
-	} else if err != nil {
+	}
+	if err != nil {
 		return 0, err
 	}
-	for _, r := range slices.Backward(slices.DeleteFunc(rows, row.deleted)) {
+	live := slices.DeleteFunc(rows, row.deleted)
+	for _, r := range slices.Backward(live) {
 		// One valid record confirms the salt, and a damaged one is skipped. An I/O error ends the search, because each
 		// further attempt could take seconds.
 		if _, err := format.ReadRecord(c.file, cp.Salt, r.off()); err == nil || isDiskError(err) {

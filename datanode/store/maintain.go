@@ -39,10 +39,11 @@ func (s *Set) maintainDisk(ctx context.Context, d *disk, all []*container, now t
 			continue
 		}
 		hasJustClosed, err := c.maintain(ctx, now)
-		if hasJustClosed {
+		if err == nil && hasJustClosed {
 			err = s.removeIfEmpty(ctx, c)
 		}
-		errs = append(errs, err, s.expireQuarantine(ctx, c, now))
+		expireErr := s.expireQuarantine(ctx, c, now)
+		errs = append(errs, err, expireErr)
 	}
 	return errors.Join(errs...)
 }

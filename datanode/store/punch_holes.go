@@ -58,6 +58,7 @@ func (c *container) dropPending(p *pending) {
 func (c *container) punchDead() {
 	c.mu.Lock()
 	var covered []deadRange
+	// One pass moves the covered ranges out of c.dead. They are punched without the lock.
 	c.dead = slices.DeleteFunc(c.dead, func(d deadRange) bool {
 		if d.until > c.checkpointed {
 			return false

@@ -66,13 +66,14 @@ func (c *container) loadQuarantine() error {
 			Msg("quarantine file is unreadable, its blocks count as live again")
 		return nil
 	}
-	if err == nil {
-		err = c.pinRows(slices.Collect(maps.Keys(since))...)
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		c.index.quarantine(since)
+	if err := c.pinRows(slices.Collect(maps.Keys(since))...); err != nil {
+		return err
 	}
-	return err
+	c.index.quarantine(since)
+	return nil
 }
 
 // setQuarantine durably sets which blocks do not count as live, and since when.

@@ -238,12 +238,14 @@ func (c *container) readManifest(file io.ReaderAt, r row) (format.Manifest, erro
 		return format.Manifest{}, err
 	}
 	m, err := rec.Manifest(r.off())
-	hasSameContent := m.CRC == r.crc && m.Length == uint64(r.length)
-	matchesRow := hasSameContent && rec.Local == r.local
-	if err == nil && !matchesRow {
-		err = fmt.Errorf("%w: the record at %d is of another block", format.ErrInvalid, r.off())
+	if err != nil {
+		return m, err
 	}
-	return m, err
+	hasSameContent := m.CRC == r.crc && m.Length == uint64(r.length)
+	if !hasSameContent || rec.Local != r.local {
+		return m, fmt.Errorf("%w: the record at %d is of another block", format.ErrInvalid, r.off())
+	}
+	return m, nil
 }
 
 // maxManifests is how many manifests of large blocks a disk remembers. A manifest takes 7 KiB for 256 MiB.

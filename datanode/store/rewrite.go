@@ -168,7 +168,7 @@ func (c *container) copyDeletions(ctx context.Context, old *container) error {
 	if c.fenced.Load() {
 		deletions = slices.DeleteFunc(deletions, func(r row) bool { return c.isGone(r.local) })
 	}
-	copiedInVain, err := c.deleteLocked(localsOf(deletions))
+	copiedInVain, err := c.deleteLocked(localsOf(deletions)) // returns no rows if it fails
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	// The bytes of the blocks that were copied in vain are punched later.

@@ -77,8 +77,8 @@ func parseScrubState(b []byte) (st ScrubState) {
 	return st
 }
 
-// Scrubber returns the scrubber of a disk directory. throttle is called before bytes are
-// read.
+// Scrubber returns the scrubber of a disk directory, or nil if there is no such disk. The scrubber continues from its
+// saved state if that is readable. throttle is called before bytes are read.
 func (s *Set) Scrubber(dir string, throttle func(context.Context, int) error) *Scrubber {
 	for _, d := range s.disks {
 		if d.Dir != dir {

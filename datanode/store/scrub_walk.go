@@ -49,8 +49,9 @@ func (w *walk) advanceThrough(ctx context.Context, end int64) (err error) {
 // If they differ, or the read fails, the block becomes a suspect. The only error is that of the throttle.
 func (w *walk) checkPayload(ctx context.Context) error {
 	sum := uint32(0)
-	at := w.record.PayloadAt(w.off)
-	for end := at + int64(w.record.PayloadLen); at < end; at += copyStep {
+	start := w.record.PayloadAt(w.off)
+	end := start + int64(w.record.PayloadLen)
+	for at := start; at < end; at += copyStep {
 		p := w.x.buf[:min(copyStep, end-at)]
 		if err := w.x.throttle(ctx, len(p)); err != nil {
 			return err

@@ -77,18 +77,19 @@ func (Disk) Lock(name string) (io.Closer, error) {
 
 // Usage implements FS with statfs(2) and stat(2). Free is the space that unprivileged users may use.
 func (Disk) Usage(dir string) (Usage, error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
+	var fsStat unix.Statfs_t
+	if err := unix.Statfs(dir, &fsStat); err != nil {
 		return Usage{}, &os.PathError{Op: "statfs", Path: dir, Err: err}
 	}
-	var file unix.Stat_t
-	if err := unix.Stat(dir, &file); err != nil {
+	var dirStat unix.Stat_t
+	if err := unix.Stat(dir, &dirStat); err != nil {
 		return Usage{}, &os.PathError{Op: "stat", Path: dir, Err: err}
 	}
-	unit := uint64(st.Bsize)
+	unit := uint64(fsStat.Bsize)
 	// Some file systems have no fixed number of inodes, and report 0.
-	return Usage{Capacity: st.Blocks * unit, Free: st.Bavail * unit, NoInodes: st.Files > 0 && st.Ffree == 0,
-		Device: uint64(file.Dev)}, nil
+	return Usage{Capacity: fsStat.Blocks * unit, Free: fsStat.Bavail * unit,
+		NoInodes: fsStat.Files > 0 && fsStat.Ffree == 0,
+		Device:   uint64(dirStat.Dev)}, nil
 }
 
 type diskFile struct {

@@ -9,21 +9,25 @@ import (
 )
 
 // open opens a file whose access time does not change: after a write, each read of cached bytes
-// would otherwise change the inode, and could wait for the disk. The flag is set afterwards, because
+// would otherwise change the inode, and could wait for the disk. O_NOATIME is set afterwards, because
 // only the owner of a file may set it. On some network file systems a new file has another owner.
 // There, O_CREAT with this flag would fail and leave the file behind.
 func open(name string, flag int) (*os.File, error) {
 	f, err := os.OpenFile(name, flag, 0o640)
-	if err == nil {
-		_ = diskFile{File: f}.control("fcntl", func(fd int) error {
-			flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFL, 0)
-			if err == nil {
-				_, err = unix.FcntlInt(uintptr(fd), unix.F_SETFL, flags|unix.O_NOATIME)
-			}
-			return err
-		})
+	if err != nil {
+		return nil, err
 	}
-	return f, err
+	_ = diskFile{File: f}.control("fcntl", setNoAccessTime) // the file also works without O_NOATIME
+	return f, nil
+}
+
+func setNoAccessTime(fd int) error {
+	flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFL, 0)
+	if err != nil {
+		return err
+	}
+	_, err = unix.FcntlInt(uintptr(fd), unix.F_SETFL, flags|unix.O_NOATIME)
+	return err
 }
 
 // ReadCached implements File. With RWF_NOWAIT, the kernel returns only what is in the page cache. A short read and most
@@ -79,14 +83,15 @@ func (d diskFile) DropCache(off, n int64) error {
 // Prefetch implements File. It reads the range into the page cache, and waits for that.
 func (d diskFile) Prefetch(off, n int64) error {
 	const step = 128 << 10 // for one call, Linux reads no more than the readahead of the device
-	return d.control("fadvise", func(fd int) (err error) {
-		for at := off; at < off+n && err == nil; at += step {
-			err = unix.Fadvise(fd, at, min(step, off+n-at), unix.FADV_WILLNEED)
+	return d.control("fadvise", func(fd int) error {
+		end := off + n
+		for at := off; at < end; at += step {
+			if err := unix.Fadvise(fd, at, min(step, end-at), unix.FADV_WILLNEED); err != nil {
+				return err
+			}
 		}
-		if err == nil {
-			// The advice only starts the reads. A read of the last byte waits for them.
-			_, err = unix.Pread(fd, make([]byte, 1), off+n-1)
-		}
+		// The advice only starts the reads. A read of the last byte waits for them.
+		_, err := unix.Pread(fd, make([]byte, 1), end-1)
 		return err
 	})
 }

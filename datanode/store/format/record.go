@@ -63,9 +63,9 @@ func (h FileHeader) Encode() []byte {
 	le.PutUint32(b[36:], h.State)
 	le.PutUint64(b[40:], h.Born)
 	le.PutUint32(b[48:], h.Shard)
-	// Put completes the first 16 bytes with the magic, the version and the checksum. The header is then stored a second
-	// time, in case one copy is damaged.
-	copy(b[headerCopy:], logPreamble.Put(b[:fileHeaderLen]))
+	// Put completes the first 16 bytes with the magic, the version and the checksum.
+	header := logPreamble.Put(b[:fileHeaderLen])
+	copy(b[headerCopy:], header) // in case one copy is damaged
 	return b
 }
 
@@ -179,7 +179,7 @@ func tableLen(b []byte, salt uint64, off int64) (int, error) {
 	if len(b) < RecordHeaderSize || le.Uint32(b) != recordMagic {
 		return 0, fmt.Errorf("%w: no record header", ErrInvalid)
 	}
-	if le.Uint32(b[4:]) != headerCRC(b, salt, off) {
+	if storedCRC := le.Uint32(b[4:]); storedCRC != headerCRC(b, salt, off) {
 		return 0, fmt.Errorf("%w: checksum of the record at %d", ErrInvalid, off)
 	}
 	n := le.Uint32(b[12:])

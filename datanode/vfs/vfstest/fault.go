@@ -105,7 +105,7 @@ func FailKind(kind Kind, err error) func(Op) error {
 	}
 }
 
-// BadSector returns a hook that makes the sector of 4 KiB with a byte of a file unreadable, until the file is replaced.
+// BadSector returns a hook that makes the 4 KiB sector around offset off unreadable, until the file is replaced.
 // Writes and holes that begin inside the sector fail too, because the kernel has to read the rest of the sector.
 // A write of the whole sector makes the sector readable again.
 func BadSector(name string, off int64) func(Op) error {

@@ -215,10 +215,10 @@ func (m *Mem) Rename(oldname, newname string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	n, err := m.lookup("rename", oldname)
-	if err == nil {
-		err = m.checkParent("rename", newname)
-	}
 	if err != nil {
+		return err
+	}
+	if err := m.checkParent("rename", newname); err != nil {
 		return err
 	}
 	delete(m.live, path.Clean(oldname))

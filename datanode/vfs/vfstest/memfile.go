@@ -77,11 +77,11 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	n := f.node
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	full := false
-	if grow := off + int64(len(p)) - int64(len(n.data)); grow > free {
-		// grow-free bytes do not fit, and are cut off the end of p.
-		p = p[:max(0, int64(len(p))-(grow-free))]
-		full = true
+	growth := off + int64(len(p)) - int64(len(n.data))
+	full := growth > free
+	if full {
+		excess := growth - free
+		p = p[:max(0, int64(len(p))-excess)]
 	}
 	if end := off + int64(len(p)); end > int64(len(n.data)) && len(p) > 0 {
 		n.resize(end)
@@ -181,8 +181,8 @@ func (f *memFile) PunchHole(off, n int64) error {
 	defer f.node.mu.Unlock()
 	end := min(off+n, int64(len(f.node.data)))
 	if off < end {
-		first := (off + vfs.PageSize - 1) / vfs.PageSize * vfs.PageSize
-		for page := first; page+vfs.PageSize <= end; page += vfs.PageSize {
+		firstWholePage := (off + vfs.PageSize - 1) / vfs.PageSize * vfs.PageSize
+		for page := firstWholePage; page+vfs.PageSize <= end; page += vfs.PageSize {
 			if !allZero(f.node.data[page : page+vfs.PageSize]) {
 				f.node.punched += vfs.PageSize
 			}
