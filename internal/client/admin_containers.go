@@ -64,7 +64,7 @@ func (c *Client) listMissing(ctx context.Context, past bool, f func(MissingObjec
 		}
 		page := resp.GetMissingObjects()
 		for _, o := range page.GetObjects() {
-			if err := f(MissingObject{
+			missing := MissingObject{
 				Volume:    bucketname.PathVolume(o.GetVolume(), o.GetS3()),
 				Bucket:    o.GetBucket(),
 				Key:       o.GetKey(),
@@ -74,7 +74,8 @@ func (c *Client) listMissing(ctx context.Context, past bool, f func(MissingObjec
 				Container: o.GetBlock().GetContainer(),
 				Local:     o.GetBlock().GetLocal(),
 				Nodes:     o.GetNodes(),
-			}); err != nil {
+			}
+			if err := f(missing); err != nil {
 				return err
 			}
 		}

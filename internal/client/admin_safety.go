@@ -80,8 +80,11 @@ func (c *Client) checkStopWithKeys(ctx context.Context, names []string,
 		return nil, err
 	}
 	a, err := c.checkStop(ctx, names)
+	if err != nil {
+		return nil, err
+	}
 	if !a.GetOk() || len(a.StoppingGateways) == 0 {
-		return a, err
+		return a, nil
 	}
 	if !slices.Equal(a.RemainingGateways, before.RemainingGateways) {
 		a.Reasons = append(a.Reasons, "A gateway has started or stopped while the encryption keys were tried.")
@@ -152,11 +155,14 @@ func (c *Client) AnnounceGateway(ctx context.Context, a Announcement) (KeyTrial,
 		EncryptionKeys:     a.Keys,
 		Answer:             &ompb.KeyTrialAnswer{Id: a.TrialID, Errors: a.TrialErrors, Rewrap: a.Rewrap}}
 	resp, err := c.submit(ctx, ompb.New(op))
+	if err != nil {
+		return KeyTrial{}, err
+	}
 	trial := KeyTrial{ID: resp.GetKeyTrial().GetId(), RewrapFrom: resp.GetKeyTrial().GetRewrapFrom()}
 	for _, key := range resp.GetKeyTrial().GetKeys() {
 		trial.Keys = append(trial.Keys, dataKeyFrom(key))
 	}
-	return trial, err
+	return trial, nil
 }
 
 // GatewaysShareRootPassword reports whether every running gateway with root credentials has the password that was set

@@ -97,9 +97,12 @@ func (c *Client) BlockInUse(ctx context.Context, container, local uint64) (bool,
 	if errors.Is(err, ozerr.ContainerNotFound) {
 		return false, nil
 	}
-	blocks := resp.GetContainerBlocks().GetBlocks()
-	if len(blocks) == 0 {
+	if err != nil {
 		return false, err
 	}
-	return blocks[0].Local == local && !blocks[0].Freed, err
+	blocks := resp.GetContainerBlocks().GetBlocks()
+	if len(blocks) == 0 {
+		return false, nil
+	}
+	return blocks[0].Local == local && !blocks[0].Freed, nil
 }

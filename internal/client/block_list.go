@@ -89,14 +89,15 @@ func (c *blockCursor) blockAt(ctx context.Context, pos, end uint64) (locatedBloc
 // for as long as its blocks are sure to be kept.
 func (c *blockCursor) fetchPage(ctx context.Context, from, to uint64) (*ompb.BlockPage, error) {
 	op := &ompb.GetLayoutBlocks{Layout: c.layout, From: from, To: to, Resume: c.resume}
-	for begun := time.Now(); ; {
+	firstAttempt := time.Now()
+	for {
 		resp, err := c.c.submit(ctx, ompb.New(op))
 		omIsAway := isAnyOf(err, ozerr.Unavailable, ozerr.Timeout, ozerr.NotLeader)
 		hasBegun := c.resume != nil
 		if !omIsAway || !hasBegun {
 			return resp.GetBlockPage(), err
 		}
-		if time.Since(begun) >= c.keptFor || !ticks.Sleep(ctx, minKeepPause) {
+		if time.Since(firstAttempt) >= c.keptFor || !ticks.Sleep(ctx, minKeepPause) {
 			return resp.GetBlockPage(), err
 		}
 	}

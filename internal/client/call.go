@@ -79,8 +79,9 @@ func (k *call) run(caller context.Context, send func(context.Context) error) (er
 	limit := k.c.cfg.Silence
 	maySpinUp := k.peer.begin(k)
 	if maySpinUp && k.c.cfg.SpinUp > 0 {
+		// This call is not measured, because a disk that spins up would look like an outlier.
 		limit = max(limit, k.c.cfg.SpinUp)
-	} else { // only then is the call measured, because a disk that spins up would look like an outlier
+	} else {
 		k.measured = k.c.Outliers().Begin(outlier.Source{Node: k.node.GetId(), Kind: k.kind})
 	}
 	k.mu.Lock()
@@ -120,7 +121,8 @@ func (k *call) checkSilence(limit time.Duration, cancel context.CancelCauseFunc)
 		return
 	}
 	err := ozerr.New(ozerr.Timeout, "datanode %s has made no progress for %v", k.node.GetAddress(), limit)
-	k.end(false, err)
+	const success = false
+	k.end(success, err)
 	cancel(err)
 	if k.abandon != nil { // tells the caller now, because a request to a hanging disk may never return
 		k.abandon(err)

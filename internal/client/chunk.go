@@ -59,7 +59,9 @@ func (p *chunkPool) get(n int) *chunk {
 	class, _ := slices.BinarySearch(chunkSizes[:], n) // the smallest size that is enough
 	if class == len(chunkSizes) {                     // too large for the pool
 		c = &chunk{mem: make([]byte, n)}
-	} else if c, _ = p[class].Get().(*chunk); c == nil {
+	} else if pooled, ok := p[class].Get().(*chunk); ok {
+		c = pooled
+	} else {
 		c = &chunk{mem: make([]byte, chunkSizes[class]), home: &p[class]}
 	}
 	c.mem = c.mem[:n]

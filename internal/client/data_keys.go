@@ -24,8 +24,8 @@ func (e *Encryption) DataKey() DataKey {
 	return dataKeyFrom((&ompb.KeyInfo{Encryption: encryptionTo(e)}).DataKey())
 }
 
-// EachDataKey calls visit, until that fails, for at least the data keys that were written after an index of om's log.
-// A later call with the returned index visits all that this call has not seen.
+// EachDataKey visits the data keys that were written after an index of om's log, and maybe others too. It stops at the
+// first error. A later call with the returned index visits all that this call has not seen.
 func (c *Client) EachDataKey(ctx context.Context, after uint64,
 	visit func(*ompb.DataKey) error) (index uint64, _ error) {
 	for from := (&ompb.DataKeyPosition{WrittenAfter: after}); from != nil; {

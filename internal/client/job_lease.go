@@ -112,8 +112,10 @@ func (l *jobLease) acquire(ctx context.Context) (period time.Duration, err error
 // renew renews the lease until ctx is done. If the lease is lost, renew cancels the work.
 // step is the time between two renewals.
 func (l *jobLease) renew(ctx context.Context, step time.Duration) {
-	for wait := step; ticks.Sleep(ctx, min(wait, time.Until(*l.until.Load()))); {
-		left := time.Until(*l.until.Load())
+	untilExpiry := func() time.Duration { return time.Until(*l.until.Load()) }
+	wait := step
+	for ticks.Sleep(ctx, min(wait, untilExpiry())) {
+		left := untilExpiry()
 		if left <= 0 {
 			l.cancel(ErrJobLeaseLost)
 			return
@@ -146,13 +148,16 @@ func (l *jobLease) ask(ctx context.Context, op *ompb.LeaseJob) (time.Duration, e
 	}
 	asked := time.Now()
 	resp, err := l.c.submit(ctx, ompb.New(op))
+	if err != nil {
+		return 0, err
+	}
 	period := time.Duration(resp.GetJobLease().GetPeriodNs())
 	if period > 0 {
 		// The work must end before om can give the job away. So the period counts from the request, not the response,
 		// and is shortened by the time between two renewals.
 		l.until.Store(new(asked.Add(period - period/jobRenewals)))
 	}
-	return period, err
+	return period, nil
 }
 
 func jobStatusFrom(j *ompb.JobStatus) JobStatus {

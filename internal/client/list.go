@@ -34,13 +34,16 @@ type Listing struct {
 func (c *Client) ListObjects(ctx context.Context, ref BucketRef, o ListOptions) (Listing, error) {
 	for start := time.Now(); ; {
 		page, err := c.listObjects(ctx, ref, o)
+		if err != nil {
+			return Listing{}, err
+		}
 		isEmpty := len(page.Objects)+len(page.CommonPrefixes) == 0
 		continues := page.Truncated && page.Next > o.After
 		if !isEmpty || !continues {
-			return page, err
+			return page, nil
 		}
 		if o.EmptyAfter > 0 && time.Since(start) >= o.EmptyAfter {
-			return page, err
+			return page, nil
 		}
 		o.After = page.Next
 	}
@@ -104,6 +107,9 @@ func (c *Client) listVersions(ctx context.Context, ref BucketRef, o VersionListO
 		AfterVersion: o.AfterVersion, Limit: limit32(o.Limit), ExpectedOwner: o.ExpectedOwner, Metadata: o.Metadata,
 	}
 	resp, err := c.submit(ctx, ompb.New(op))
+	if err != nil {
+		return VersionListing{}, err
+	}
 	page := resp.GetVersions()
 	return VersionListing{
 		Versions:       mapSlice(page.GetVersions(), keyFrom),
@@ -111,5 +117,5 @@ func (c *Client) listVersions(ctx context.Context, ref BucketRef, o VersionListO
 		Truncated:      page.GetTruncated(),
 		NextKey:        page.GetNextKey(),
 		NextVersion:    page.GetNextVersion(),
-	}, err
+	}, nil
 }

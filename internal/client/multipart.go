@@ -195,7 +195,10 @@ func (c *Client) SharePart(ctx context.Context, ref UploadRef, from *Object, off
 		op.Blocks = append(op.Blocks, shared)
 	}
 	resp, err := c.submitOnce(ctx, ompb.New(op))
-	return partInfoFrom(resp.GetPart()), err
+	if err != nil {
+		return Part{}, err
+	}
+	return partInfoFrom(resp.GetPart()), nil
 }
 
 // CompleteUpload creates an object from the parts, in order of their numbers. For a day, a
@@ -253,12 +256,15 @@ func (c *Client) ListParts(ctx context.Context, ref UploadRef, after, limit int)
 		After: limit32(after), Limit: limit32(limit), ExpectedOwner: ref.ExpectedOwner,
 	}
 	resp, err := c.submit(ctx, ompb.New(op))
+	if err != nil {
+		return PartListing{}, err
+	}
 	page := resp.GetParts()
 	return PartListing{
 		Upload:    uploadFrom(page.GetUpload()),
 		Parts:     mapSlice(page.GetParts(), partInfoFrom),
 		Truncated: page.GetTruncated(),
-	}, err
+	}, nil
 }
 
 // ListUploads returns a page of a bucket's open uploads.

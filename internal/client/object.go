@@ -183,18 +183,22 @@ type DeleteResult struct {
 func (c *Client) DeleteObjects(ctx context.Context, ref BucketRef, keys []DeleteKey,
 	expectedOwner string) ([]DeleteResult, error) {
 	done, err := c.deleteObjects(ctx, ref, keys, expectedOwner)
-	for err == nil && len(done) < len(keys) {
-		var more []DeleteResult
-		if more, err = c.deleteObjects(ctx, ref, keys[len(done):], expectedOwner); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	for len(done) < len(keys) {
+		rest := keys[len(done):]
+		more, err := c.deleteObjects(ctx, ref, rest, expectedOwner)
+		if err != nil {
 			// The earlier keys have their results, so the error belongs only to the rest.
-			for _, k := range keys[len(done):] {
+			for _, k := range rest {
 				done = append(done, DeleteResult{Key: k.Key, Err: err})
 			}
 			return done, nil
 		}
 		done = append(done, more...)
 	}
-	return done, err
+	return done, nil
 }
 
 // deleteObjects deletes at least the first of keys, and as many more as om does in one step.
@@ -285,8 +289,9 @@ func (c *Client) CopyObject(ctx context.Context, src, dst KeyRef, o CopyOptions)
 		LegalHold:           o.LegalHold,
 		Encryption:          encryptionTo(o.Encryption),
 		Checksums:           mapSlice(o.Checksums, checksumTo),
+		SourceAt:            pointInTimeTo(src.At),
 	}
-	if op.SourceAt = pointInTimeTo(src.At); op.SourceAt != nil {
+	if op.SourceAt != nil {
 		op.SourceVersionId = "" // the point in time names the version
 	}
 	resp, err := c.submitOnce(ctx, ompb.New(op))

@@ -90,7 +90,8 @@ func (r *objectReader) nextPiece() (piece, bool) {
 	end := min(b.GetOffset()+b.GetLength(), from+r.end-r.pos)
 	p := piece{start: b.start, block: b.Block, replicas: b.replicas, from: from}
 	size := uint64(r.c.cfg.ChunkSize)
-	p.to = min(end, from/size*size+size) // aligned, so that no unit is read twice
+	nextChunkStart := (from/size + 1) * size
+	p.to = min(end, nextChunkStart) // aligned, so that no unit is read twice
 	r.pos += p.to - from
 	return p, true
 }
@@ -101,9 +102,12 @@ func (r *objectReader) advance() error {
 		if r.consumed > 0 { // the previous piece shows whether reading ahead is worth its memory
 			r.slow = isSlowCaller(r.consumed, time.Since(r.filledAt))
 		}
-		if !r.ensurePending(0) { // no piece is left
+		if hasPiece := r.ensurePending(0); hasPiece {
+			r.err = r.fetchFirst()
+		} else {
 			r.err = io.EOF
-		} else if r.err = r.fetchFirst(); r.err == nil {
+		}
+		if r.err == nil {
 			r.rest = r.pending[0].chunk.data
 		}
 		r.filledAt = time.Now()
@@ -196,7 +200,8 @@ func (r *objectReader) lend() (data []byte, release func(), err error) {
 		return data, ended.drop, nil
 	}
 	ch := r.c.chunks.get(sliceSize)
-	return ch.mem[:r.copyTo(ch.mem)], ch.release, nil
+	n := r.copyTo(ch.mem)
+	return ch.mem[:n], ch.release, nil
 }
 
 // Close stops reading ahead and frees the memory. It always returns nil.

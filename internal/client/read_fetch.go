@@ -51,8 +51,8 @@ func (f *fetcher) fetch(ctx context.Context, p piece) (*chunk, error) {
 	if f.block != p.block {
 		f.beginBlock(p.block)
 	}
-	if now := f.movedTo[p.block.GetId().GetContainer()]; now != nil {
-		p.replicas = now
+	if newReplicas := f.movedTo[p.block.GetId().GetContainer()]; newReplicas != nil {
+		p.replicas = newReplicas
 	}
 	var err error
 	for round := range readRounds {
@@ -156,16 +156,16 @@ func readError(n *commonpb.Node, err error) *ozerr.Error {
 func (c *Client) startRead(ctx context.Context, n *commonpb.Node, p piece, known *unitList, to chan<- response) *call {
 	wantList := known == nil && p.block.GetBlockLength() > usualUnit // for one unit, om's checksum is enough
 	begun := time.Now()
-	var a response
+	var got response
 	read := func(ctx context.Context) error {
-		a = c.readVerified(ctx, n, p, known, wantList)
-		if a.err == errNeedList { // the datanode has another checksum unit than expected
-			a = c.readVerified(ctx, n, p, nil, true)
+		got = c.readVerified(ctx, n, p, known, wantList)
+		if got.err == errNeedList { // the datanode has another checksum unit than expected
+			got = c.readVerified(ctx, n, p, nil, true)
 		}
-		if a.err == errNeedList {
+		if got.err == errNeedList {
 			return ozerr.New(ozerr.ChecksumMismatch, "the replica did not send the checksums of the whole block")
 		}
-		return a.err
+		return got.err
 	}
 	k := c.newCall(n, reading, p.payloadSize())
 	k.start(ctx, read, func(err error) {
@@ -176,7 +176,7 @@ func (c *Client) startRead(ctx context.Context, n *commonpb.Node, p piece, known
 			c.blameRead(p.block.GetId(), n, err)
 			to <- response{node: n, err: err}
 		default:
-			to <- response{node: n, chunk: a.chunk, list: a.list, took: time.Since(begun)}
+			to <- response{node: n, chunk: got.chunk, list: got.list, took: time.Since(begun)}
 		}
 	})
 	return k

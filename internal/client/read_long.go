@@ -23,16 +23,16 @@ const movedTimeout = 2 * time.Second
 // pieces to the new datanodes. A repair or an encoding can move a container during a long read.
 func (f *fetcher) followMove(ctx context.Context, p *piece) bool {
 	id := p.block.GetId().GetContainer()
-	now := f.c.locateContainer(ctx, id)
-	if now == nil || !hasMoved(p.replicas, now) {
+	current := f.c.locateContainer(ctx, id)
+	if current == nil || !hasMoved(p.replicas, current) {
 		return false
 	}
 	if f.movedTo == nil {
 		f.movedTo = map[uint64]*ompb.Replicas{}
 	}
-	f.movedTo[id] = now
-	p.replicas = now
-	f.stripes = nil
+	f.movedTo[id] = current
+	p.replicas = current
+	f.stripes = nil // this reader was made for the old datanodes
 	return true
 }
 
@@ -153,7 +153,9 @@ func (l *blockList) keep(ctx context.Context) {
 		_, _ = l.c.submit(timed, ompb.New(op))
 	}
 	// The first request comes early, because om deletes freed blocks within seconds while space is short.
-	for wait := min(pause, firstKeep); l.keptFor > 0 && ticks.Sleep(ctx, wait); wait = pause {
+	wait := min(pause, firstKeep)
+	for l.keptFor > 0 && ticks.Sleep(ctx, wait) {
+		wait = pause
 		if l.layout != nil {
 			send(&ompb.KeepBlocks{Layout: l.layout})
 		}

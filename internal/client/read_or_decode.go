@@ -117,7 +117,7 @@ func (c *Client) bestFirst(r shardRange) []Holder {
 
 func (s *shardRead) isWanted(h Holder) bool { return s.Want == anyShard || s.Want == h.Number }
 
-// collect reads until it has the wanted shard, which it returns, or enough others.
+// collect reads shards, and returns the wanted one. It returns nil if it first gets enough others to decode that shard.
 func (s *shardRead) collect(ctx context.Context) (own *chunk, err error) {
 	hedge := time.NewTimer(s.c.cfg.HedgeAfter)
 	defer hedge.Stop()
@@ -132,11 +132,13 @@ func (s *shardRead) collect(ctx context.Context) (own *chunk, err error) {
 		}
 		select {
 		case a := <-s.answers:
-			if s.take(a) {
+			hasWantedShard := s.take(a)
+			if hasWantedShard {
 				return a.chunk, nil
 			}
 		case <-hedge.C:
-			hedge.Reset(s.markLate())
+			untilNextCheck := s.markLate()
+			hedge.Reset(untilNextCheck)
 		case <-ctx.Done():
 			return nil, ozerr.Ended(ctx, "reading")
 		}

@@ -275,7 +275,8 @@ func (r *StripeReader) Describe(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			footer, err = r.readFooter(ctx, h, max(resp.GetBlockLength(), stripe.Footer))
+			pieceLength := max(resp.GetBlockLength(), stripe.Footer) // the footer's offset must not underflow
+			footer, err = r.readFooter(ctx, h, pieceLength)
 			return err
 		})
 		if err != nil {

@@ -32,6 +32,9 @@ func (c *Client) ChangedSettings(ctx context.Context, ref BucketRef, o UndoOptio
 	}
 	const dryRun = true
 	found, err := c.UndoSettings(ctx, ref, o, dryRun)
+	if err != nil {
+		return nil, err
+	}
 	names := found.GetDiffering()
 	for _, step := range found.GetSteps() {
 		names = append(names, step.Setting)
@@ -40,7 +43,7 @@ func (c *Client) ChangedSettings(ctx context.Context, ref BucketRef, o UndoOptio
 		names = append(names, user.Settings...)
 	}
 	slices.Sort(names)
-	return slices.Compact(names), err
+	return slices.Compact(names), nil
 }
 
 // ReleaseOptions select which of the last day's lock changes to revert.
@@ -58,7 +61,7 @@ type ReleaseOptions struct {
 // before, and the call can be repeated.
 func (c *Client) ReleaseLocks(ctx context.Context, ref BucketRef, o ReleaseOptions) (*ompb.ReleasedLocks, error) {
 	sum := &ompb.ReleasedLocks{}
-	for more := true; more; more = len(sum.Next) > 0 {
+	for {
 		page, err := c.releasePage(ctx, &ompb.ReleaseLocks{
 			Ref: bucketRefTo(ref), DeletedId: o.DeletedID, AccessKey: o.AccessKey, User: o.User,
 			SinceNs: toNS(o.Since), UntilNs: toNS(o.Until), DryRun: o.DryRun, From: sum.Next,
@@ -71,8 +74,10 @@ func (c *Client) ReleaseLocks(ctx context.Context, ref BucketRef, o ReleaseOptio
 		}
 		sum.Next = page.GetNext()
 		sum.DefaultRemains = page.GetDefaultRemains()
+		if len(sum.Next) == 0 {
+			return sum, nil
+		}
 	}
-	return sum, nil
 }
 
 // releasePage sends one request. An older om would ignore the end of the period and release too much, so a request with
@@ -86,10 +91,13 @@ func (c *Client) releasePage(ctx context.Context, op *ompb.ReleaseLocks) (*ompb.
 		}
 	}
 	resp, err := c.submit(ctx, ompb.New(op))
+	if err != nil {
+		return nil, err
+	}
 	// An om that knows the end of the period repeats it in its response.
-	if err == nil && resp.GetReleasedLocks().GetUntilNs() != op.UntilNs {
+	if resp.GetReleasedLocks().GetUntilNs() != op.UntilNs {
 		return nil, ozerr.New(ozerr.NotSupported,
 			"the metadata server cannot limit a release of locks to a period: upgrade all metadata servers first")
 	}
-	return resp.GetReleasedLocks(), err
+	return resp.GetReleasedLocks(), nil
 }

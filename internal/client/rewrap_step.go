@@ -61,11 +61,13 @@ func (c *Client) rewrapPage(ctx context.Context, progress RewrapProgress, until 
 			return nil
 		}
 		replacements, err := rewrapAll(ctx, batch, progress, rewrap)
-		if err == nil && len(replacements) > 0 {
-			_, err = c.submit(ctx, ompb.New(&ompb.ReplaceDataKeys{Replacements: replacements}))
-		}
 		if err != nil {
 			return err
+		}
+		if len(replacements) > 0 {
+			if _, err := c.submit(ctx, ompb.New(&ompb.ReplaceDataKeys{Replacements: replacements})); err != nil {
+				return err
+			}
 		}
 		progress.Seen += uint64(len(batch))
 		progress.Rewrapped += uint64(len(replacements))

@@ -259,7 +259,7 @@ func (c *Client) Restore(ctx context.Context, ref BucketRef, steps []UndoStep, e
 func (c *Client) submitSteps(ctx context.Context, ref BucketRef, steps []UndoStep,
 	expectedOwner string) (Restored, error) {
 	var done Restored
-	for len(done.Errs) < len(steps) {
+	for len(done.Errs) < len(steps) { // Errs has an entry for each step that was tried, nil for a success
 		op := &ompb.RestoreKeys{
 			Ref: bucketRefTo(ref), ExpectedOwner: expectedOwner, ByAdministrator: steps[0].byAdministrator,
 			Keys: mapSlice(steps[len(done.Errs):], func(s UndoStep) *ompb.KeyToRestore { return s.restore }),
@@ -307,7 +307,7 @@ type Purged struct {
 func (c *Client) PurgeHistory(ctx context.Context, ref BucketRef, o PurgeOptions) (Purged, error) {
 	var sum Purged
 	var after []byte
-	for more := true; more; more = len(after) > 0 {
+	for {
 		op := &ompb.PurgeHistory{
 			Ref: bucketRefTo(ref), DeletedId: o.DeletedID, Prefix: o.Prefix, Snapshots: o.Snapshots, After: after,
 		}
@@ -323,8 +323,10 @@ func (c *Client) PurgeHistory(ctx context.Context, ref BucketRef, o PurgeOptions
 		sum.Shared += page.GetShared()
 		sum.Forks = page.GetForks()
 		after = page.GetNext()
+		if len(after) == 0 {
+			return sum, nil
+		}
 	}
-	return sum, nil
 }
 
 // ListDeletedBuckets returns the deleted buckets that can be brought back, the last deleted one first. Empty

@@ -37,6 +37,9 @@ func (c *Client) unfinishedUploads(ctx context.Context, ref BucketRef, o UndoOpt
 	next := UploadListOptions{Prefix: o.Prefix}
 	for {
 		page, err := c.ListUploads(ctx, ref, next)
+		if err != nil {
+			return found, err
+		}
 		for _, upload := range page.Uploads {
 			if o.SingleKey && upload.Key != o.Prefix {
 				continue
@@ -48,8 +51,8 @@ func (c *Client) unfinishedUploads(ctx context.Context, ref BucketRef, o UndoOpt
 				found.Add(undowarning.Warning{Kind: undowarning.Uploads, Count: 1, First: name})
 			}
 		}
-		if err != nil || !page.Truncated {
-			return found, err
+		if !page.Truncated {
+			return found, nil
 		}
 		next.AfterKey = page.NextKey
 		next.AfterUploadID = page.NextUploadID

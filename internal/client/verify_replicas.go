@@ -52,7 +52,8 @@ func (c *Client) verifyReplica(ctx context.Context, b *commonpb.Block, replicas 
 	size := uint64(c.cfg.ChunkSize)
 	end := b.GetOffset() + b.GetLength()
 	for from := b.GetOffset(); from < end; {
-		to := min(end, from/size*size+size) // aligned, so that no unit is read twice
+		chunkStart := from - from%size
+		to := min(end, chunkStart+size) // aligned, so that no unit is read twice
 		responses := make(chan response, 1)
 		c.startRead(ctx, n, piece{block: b, replicas: replicas, from: from, to: to}, nil, responses)
 		a := <-responses

@@ -159,8 +159,11 @@ func (w *writer) flush() error {
 		if err := w.leaveSlowNodes(); err != nil {
 			return err
 		}
-		if err := w.ensureBlock(); err != nil || w.waitsForStripe() {
+		if err := w.ensureBlock(); err != nil {
 			return err
+		}
+		if w.waitsForStripe() {
+			return nil
 		}
 		n, err := w.writeWithFailover()
 		if err != nil {
@@ -200,13 +203,13 @@ func (w *writer) ensureBlock() error {
 	if err != nil {
 		return err
 	}
-	// A full datanode is not left out, because there may be no space to replace its replica. A striped block begins on
-	// all its datanodes: if one fails, om can offer a narrower scheme with the same parity.
+	// A full datanode is not left out, because there may be no space to replace its replica.
 	good := slices.DeleteFunc(slices.Clone(l.replicas), func(n *commonpb.Node) bool {
 		return w.c.health.hasFailed(n) && !w.c.health.full.has(n.GetId())
 	})
 	w.cur = &openBlock{lease: l, replicas: l.replicas}
 	failpoint.Hit("client/after-alloc")
+	// A striped block begins on all its datanodes: if one fails, om can offer a narrower scheme with the same parity.
 	if len(good) >= l.min && !l.striped() {
 		w.cur.replicas = good
 	}
@@ -281,8 +284,9 @@ func (w *writer) prepareCopies(b *openBlock, n int, commit bool) (outgoing, erro
 		out.chunks = []*chunk{w.chunks[0]}
 		data = w.waiting[0][:n]
 	}
-	req := w.request(b, b.off, &b.crc, extent{len(data), crc32c.Sum(data)}, commit)
-	req.Truncate = n == 0 // a commit without data drops the bytes after the acknowledged length
+	added := extent{length: len(data), crc: crc32c.Sum(data)}
+	req := w.request(b, b.off, &b.crc, added, commit) // extends b.crc
+	req.Truncate = n == 0                             // a commit without data drops the bytes after the acknowledged length
 	out.to = func(*commonpb.Node) (*dnpb.WriteRequest, []byte) { return req, data }
 	return out, nil
 }
@@ -317,7 +321,8 @@ func (w *writer) discard() {
 	w.cur = nil
 	c.wg.Go(func() {
 		closer := &writer{c: c, ctx: c.ctx, cur: b, discarding: true}
-		_, _ = closer.write(b, 0, true) // if the commit fails, the space is freed when the container closes
+		const commit = true
+		_, _ = closer.write(b, 0, commit) // if the commit fails, the space is freed when the container closes
 		closer.abandon()
 	})
 }

@@ -126,7 +126,7 @@ func (w *writer) endBlockEarly() error {
 			return ozerr.Ended(w.ctx, "writing")
 		}
 		if errors.Is(err, ozerr.DiskFull) { // the other disks may have space, so the client should try again
-			err = ozerr.New(ozerr.Unavailable, "%v", err)
+			err = ozerr.New(ozerr.Unavailable, "%v", err) // Wrap alone would keep the code DiskFull
 		}
 		return ozerr.Wrap(ozerr.Unavailable, err, "commit block %d/%d", b.id.GetContainer(), b.id.GetLocal())
 	}
@@ -190,8 +190,9 @@ func checkAcks(b *openBlock, acked int, lost []replicaError) error {
 	case acked+full >= need:
 		code = ozerr.DiskFull
 	}
+	required := max(need, acked+full) // by the third rule, the full datanodes had to acknowledge too
 	e := ozerr.New(code, "%d of %d replicas of container %d acknowledged, %d must", acked, len(b.replicas),
-		b.id.GetContainer(), max(need, acked+full))
+		b.id.GetContainer(), required)
 	if len(lost) > 0 {
 		e.Message += ": " + lost[0].err.Error()
 		e.Err = lost[0].err

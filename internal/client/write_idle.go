@@ -28,9 +28,13 @@ type keepAlive struct {
 // run probes the block whenever it has not grown for a while, until ctx ends.
 // It sends the id of a block that cannot stay open to k.mustEnd, so that the writer commits the block.
 func (k *keepAlive) run(ctx context.Context, c *Client) {
-	for last := k.block.Load(); ticks.Sleep(ctx, probeEvery); last = k.block.Load() {
+	for {
+		before := k.block.Load()
+		if !ticks.Sleep(ctx, probeEvery) {
+			return
+		}
 		b := k.block.Load()
-		isIdle := b != nil && b == last // each write stores a new copy
+		isIdle := b != nil && b == before // each write stores a new copy
 		if !isIdle {
 			continue
 		}

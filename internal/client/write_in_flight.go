@@ -49,8 +49,9 @@ type reservation struct {
 // grow adds n bytes. It returns ozerr.QuotaExceeded if too many are in flight then.
 func (r *reservation) grow(ctx context.Context, n int64) (err error) {
 	r.total += n
+	ofAllUploads := r.c.inFlight.total.Add(n)
 	// While all uploads together hold few uncommitted bytes, om is not asked for the quotas.
-	if r.c.inFlight.total.Add(n) <= uncheckedBytes {
+	if ofAllUploads <= uncheckedBytes {
 		return nil
 	}
 	if r.quotas == nil {
@@ -60,8 +61,9 @@ func (r *reservation) grow(ctx context.Context, n int64) (err error) {
 	}
 	r.charged += n
 	for scope, quota := range r.quotas { // no early return, because release subtracts r.charged from every scope
+		inScope := r.c.inFlight.charge(scope, n)
 		// The limit is a multiple of the quota, to allow for encryption and for a retry beside a broken upload.
-		if uint64(r.c.inFlight.charge(scope, n))/inFlightPerQuota > quota {
+		if uint64(inScope)/inFlightPerQuota > quota {
 			err = ozerr.New(ozerr.QuotaExceeded, "the uploads in progress exceed a quota of %d bytes", quota)
 		}
 	}

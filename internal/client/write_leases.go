@@ -64,8 +64,9 @@ type leaseFetch struct {
 
 // take returns a lease for a block that may be written now.
 func (p *leasePool) take(ctx context.Context, kind blockKind) (lease, error) {
-	for failures := 0; ; {
-		l, fetch := p.pop(kind)
+	failures := 0
+	for {
+		l, fetch := p.pop(kind) // either a lease, or a request to om to wait for
 		if fetch == nil {
 			return l, nil
 		}

@@ -28,7 +28,10 @@ func (w *writer) turnIsOver(source *bodySource) bool {
 func (w *writer) awaitNextTurn(source *bodySource) error {
 	source.hashing.Wait() // until the memory of the earlier chunks is free
 	resumed := make(chan error, 1)
-	defer ticks.Go(w.ctx, func(ctx context.Context) { resumed <- w.memory.reserved.Yield(ctx, source.overhead()) })()
+	stopWaiting := ticks.Go(w.ctx, func(ctx context.Context) {
+		resumed <- w.memory.reserved.Yield(ctx, source.overhead())
+	})
+	defer stopWaiting()
 	for {
 		select {
 		case err := <-resumed:

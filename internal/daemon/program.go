@@ -141,10 +141,13 @@ func (p Program) serve(ctx context.Context, c *conf.Config, log zerolog.Logger) 
 
 	return Serve(ctx, p.Name, c, log, func(ctx context.Context, traces trace.TracerProvider) (Service, error) {
 		service, err := p.Open(ctx, c, traces, log)
-		if to, ok := service.(Reporter); ok && err == nil {
+		if err != nil {
+			return service, err
+		}
+		if to, ok := service.(Reporter); ok {
 			opened <- to
 		}
-		return service, err
+		return service, nil
 	})
 }
 

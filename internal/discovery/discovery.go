@@ -152,7 +152,8 @@ func (s *Store) chooseKey() {
 	s.KeyLost = allAnswered // a disk that hangs may still have the key
 }
 
-// holdsKey reports whether the key with the checksum can be read from a file within a second. Its disk may hang.
+// holdsKey reports whether a file has the key with this checksum. The file's disk may hang, so holdsKey gives up after
+// a second, and answered is then false.
 func holdsKey(path, checksum string) (holds, answered bool) {
 	done := make(chan bool, 1)
 	go func() { // ends when the disk answers

@@ -36,7 +36,9 @@ func WriteBlocks(w io.Writer, blocks iter.Seq2[uint64, *ompb.ContainerBlock]) er
 	var last uint64
 	endPage := func() {
 		if len(page.encoded) > 0 {
-			out.Write(binary.AppendUvarint(binary.AppendUvarint(nil, page.Container), uint64(len(page.encoded))))
+			header := binary.AppendUvarint(nil, page.Container)
+			header = binary.AppendUvarint(header, uint64(len(page.encoded)))
+			out.Write(header)
 			out.Write(page.encoded)
 		}
 		page.encoded = page.encoded[:0]

@@ -60,7 +60,7 @@ func Newest(dir string) (c Chain, err error) {
 	}
 	c.Base = all[len(all)-1]
 	files, err := chainOf(c.Base.Path)
-	c.Last.Path = files[len(files)-1]
+	c.Last.Path = files[len(files)-1] // files has at least the base, even after an error
 	if err == nil {
 		c.Last.Header, err = readHeaderOf(c.Last.Path)
 	}
@@ -131,14 +131,19 @@ func chainOf(base string) ([]string, error) {
 // chainTo returns the files that are needed to restore the file at path: its base, and the changes up to that file.
 func chainTo(path string) ([]string, error) {
 	full, err := filepath.Abs(path)
-	base, isChanges := strings.CutSuffix(filepath.Dir(full), changesSuffix)
-	if err != nil || !isChanges {
+	if err != nil {
 		return []string{path}, err
 	}
+	base, isChanges := strings.CutSuffix(filepath.Dir(full), changesSuffix)
+	if !isChanges {
+		return []string{path}, nil
+	}
 	files, err := chainOf(base)
-	// If the listing has failed before it reached the file, end is -1, and only the error is returned.
-	if end := slices.Index(files, full); end >= 0 || err != nil {
+	if end := slices.Index(files, full); end >= 0 { // even a failed listing may have reached the file
 		return files[:end+1], err
+	}
+	if err != nil {
+		return nil, err
 	}
 	return nil, fmt.Errorf("%s: %w", path, os.ErrNotExist)
 }
@@ -148,11 +153,12 @@ func chainTo(path string) ([]string, error) {
 func verifyChain(files []string) (last string, h Header, err error) {
 	for _, path := range files {
 		next, err := Verify(path)
-		if err == nil && next.After != h.Index {
-			err = damaged(path, fmt.Errorf("the backup of entry %d, which it continues, is missing", next.After))
-		}
 		if err != nil {
 			return last, h, err
+		}
+		if next.After != h.Index { // both are 0 for the base
+			gap := fmt.Errorf("the backup of entry %d, which it continues, is missing", next.After)
+			return last, h, damaged(path, gap)
 		}
 		last = path
 		h = next
@@ -191,11 +197,12 @@ func (j *joined) Read(p []byte) (int, error) {
 		return n, err
 	}
 	_, next, err := openFile(j.rest[0])
-	if err == nil {
-		err = j.Close()
-		j.ReadCloser = next
-		j.rest = j.rest[1:]
+	if err != nil {
+		return n, err
 	}
+	err = j.Close() // closes only the file that has ended
+	j.ReadCloser = next
+	j.rest = j.rest[1:]
 	if n == 0 && err == nil {
 		return j.Read(p)
 	}

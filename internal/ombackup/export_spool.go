@@ -210,8 +210,8 @@ func (s *Spool) removeWhere(needless func(*spooled) bool) error {
 		return err
 	}
 	for _, e := range entries {
-		// The name of a file is its id and Suffix.
-		if id := e.Name()[:max(len(e.Name())-len(Suffix), 0)]; s.files[id] == nil {
+		idLength := max(len(e.Name())-len(Suffix), 0) // a backup's name is its id, followed by Suffix
+		if id := e.Name()[:idLength]; s.files[id] == nil {
 			if err := os.Remove(filepath.Join(s.dir, e.Name())); err != nil {
 				return err
 			}
@@ -224,9 +224,9 @@ func (s *Spool) removeWhere(needless func(*spooled) bool) error {
 // may use them.
 func (s *Spool) Tidy() error {
 	s.mu.Lock()
-	some := len(s.files) > 0
+	isEmpty := len(s.files) == 0
 	s.mu.Unlock()
-	if !some {
+	if isEmpty {
 		return nil
 	}
 	select {

@@ -26,7 +26,7 @@ func List(dir string) (files []File, err error) {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
-	latest := map[string]int{}  // by cluster: the number of its backup with the latest date
+	latest := map[string]int{}  // by cluster: the position in entries of its backup with the latest date
 	for i, e := range entries { // sorted by name, which begins with the date
 		if !strings.HasSuffix(e.Name(), Suffix) {
 			continue
@@ -72,7 +72,9 @@ func Prune(dir string, n int) error {
 		kept[f.Recovery]++
 	}
 	for _, path := range remove {
-		if err := cmp.Or(os.RemoveAll(path+changesSuffix), os.Remove(path)); err != nil {
+		changesErr := os.RemoveAll(path + changesSuffix)
+		fileErr := os.Remove(path)
+		if err := cmp.Or(changesErr, fileErr); err != nil {
 			return err
 		}
 	}
@@ -101,7 +103,8 @@ func Find(path string) (found string, h Header, skipped []error, err error) {
 		if err == nil {
 			_, h, err = verifyChain(files)
 		}
-		if all, _ := chainOf(path); len(all) > 1 { // without its changes, the base can still be restored
+		baseAndChanges, _ := chainOf(path) // the base can be restored even if its changes cannot be listed
+		if len(baseAndChanges) > 1 {
 			skipped = append(skipped, fmt.Errorf("the later changes in %s: name the folder %s to restore them too",
 				path+changesSuffix, filepath.Dir(path)))
 		}

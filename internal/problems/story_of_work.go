@@ -21,7 +21,8 @@ type workEpisode struct {
 // safety says which losses the store survives now.
 func (s *story) tellWork(now time.Time, present []*ompb.Work, safety string) (hasUnlogged bool) {
 	for _, w := range present {
-		switch e := s.workEpisodeOf(w, now); {
+		e := s.workEpisodeOf(w, now)
+		switch {
 		case e.isTold: // its beginning is in the log already
 		case now.Sub(e.began) < beginsAfter:
 			hasUnlogged = true
@@ -31,7 +32,13 @@ func (s *story) tellWork(now time.Time, present []*ompb.Work, safety string) (ha
 				Msg("work began: " + w.Title())
 		}
 	}
-	// Work counts as ended only after an absence of endsAfter, so that work that comes and goes does not fill the log.
+	s.tellEndedWork(now, present, safety)
+	return hasUnlogged
+}
+
+// tellEndedWork logs and forgets the work that has been absent for endsAfter. Without that delay, work that comes and
+// goes would fill the log.
+func (s *story) tellEndedWork(now time.Time, present []*ompb.Work, safety string) {
 	var ongoing []*workEpisode
 	for _, e := range s.work {
 		isPresent := slices.Contains(present, e.latest)
@@ -50,7 +57,6 @@ func (s *story) tellWork(now time.Time, present []*ompb.Work, safety string) (ha
 		}
 	}
 	s.work = ongoing
-	return hasUnlogged
 }
 
 // workEpisodeOf records that some work is present.

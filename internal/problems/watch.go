@@ -52,8 +52,8 @@ func (w *Watch) Run(ctx context.Context, look func(context.Context) *ompb.Cluste
 }
 
 // Observe updates the log and the metric of problems from a status. It reports whether a problem or some work is too
-// young to be logged, so that the caller looks again soon. Servers also pass each status that a person gets, so that
-// the metric never knows less than that person.
+// young to be logged, so that the caller looks again soon. Servers also call Observe with each status that they show
+// to a user. The metric thus has every problem that the user sees.
 func (w *Watch) Observe(status *ompb.ClusterStatus) (hasNews bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -21,7 +21,9 @@ func Advertised(ctx context.Context, listener string, peers []string) (string, e
 			lastErr = ozerr.Wrap(ozerr.Unavailable, err, "finding the route to the metadata server %s", peer)
 			continue
 		}
-		return net.JoinHostPort(c.LocalAddr().(*net.UDPAddr).IP.String(), port), c.Close()
+		localIP := c.LocalAddr().(*net.UDPAddr).IP.String()
+		err = c.Close()
+		return net.JoinHostPort(localIP, port), err
 	}
 	return "", lastErr
 }

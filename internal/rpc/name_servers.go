@@ -108,9 +108,9 @@ func dialByName(ctx context.Context, network, addr string, resolver resolvers,
 	var failure error
 	attempt := func(skip int, addr string) {
 		d := &net.Dialer{Resolver: resolver(skip)}
-		wins := func() bool { return winner.CompareAndSwap(nil, d) || winner.Load() == d }
 		d.Control = func(string, string, syscall.RawConn) error { // runs between the look-up and the connection
-			if !wins() {
+			winner.CompareAndSwap(nil, d)
+			if winner.Load() != d {
 				return errOvertaken
 			}
 			return nil

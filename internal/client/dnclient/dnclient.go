@@ -65,8 +65,8 @@ func (p *Pool) find(key nodeKey) *Node {
 	}
 	n.used = p.now()
 	p.mu.Unlock()
-	for _, n := range idle {
-		_ = n.rpc.Close() // it has no running calls
+	for _, removed := range idle {
+		_ = removed.rpc.Close() // it has no running calls
 	}
 	return n
 }

@@ -1,7 +1,6 @@
 package omclient
 
 import (
-	"cmp"
 	"context"
 	"errors"
 
@@ -11,9 +10,10 @@ import (
 )
 
 // AdoptDatanodes makes the running datanodes follow the configured om that leads with the latest recovery. It takes up
-// to 20 s. Errors: InvalidRequest if there is no such om, or if other metadata of the cluster is still in use.
-// op.WithoutDatanodes also releases an om that was never recovered.
-// The code of the error is NotLeader if no om leads at all, as during a start.
+// to 20 s. With op.WithoutDatanodes, it also accepts a leader that was never recovered.
+//
+// The error is NotLeader if no om leads at all, as during a start. It is InvalidRequest if no leader qualifies, or if
+// other metadata of the cluster is still in use.
 func (c *Client) AdoptDatanodes(ctx context.Context, op *ompb.AdoptDatanodes) (*ompb.Adoption, error) {
 	var leader *rpc.Client
 	var refusal error
@@ -38,9 +38,11 @@ func (c *Client) AdoptDatanodes(ctx context.Context, op *ompb.AdoptDatanodes) (*
 		}
 	}
 	if leader == nil {
-		none := ozerr.New(code, "no metadata server with recovered or restored metadata leads: "+
+		if refusal != nil {
+			return nil, refusal
+		}
+		return nil, ozerr.New(code, "no metadata server with recovered or restored metadata leads: "+
 			"start that metadata server first, and check that its address is configured (--om host:port names one)")
-		return nil, cmp.Or(refusal, error(none))
 	}
 	var resp ompb.Response
 	if err := leader.Call(ctx, "om.Submit", ompb.New(op), &resp); err != nil {

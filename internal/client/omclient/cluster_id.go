@@ -74,7 +74,10 @@ func (c *Client) confirmCluster(old *choice) {
 	// Only the caller who succeeds in updating the time asks, so concurrent requests cause one round of questions.
 	waiting := *old
 	waiting.askedAt = time.Now()
-	if !c.choice.CompareAndSwap(old, &waiting) || !c.addWorkUnlessClosed() {
+	if !c.choice.CompareAndSwap(old, &waiting) {
+		return
+	}
+	if !c.addWorkUnlessClosed() {
 		return
 	}
 	go func() {
@@ -130,7 +133,9 @@ func (c *Client) choose(next *choice) {
 	defer c.mu.Unlock()
 	for _, o := range c.all {
 		if !c.closed {
-			_ = o.rpc.Swap(o.connect()).Close() // always nil
+			fresh := o.connect()
+			stale := o.rpc.Swap(fresh)
+			_ = stale.Close() // always nil
 		}
 	}
 }
@@ -201,8 +206,9 @@ func (c *Client) askCluster(ctx context.Context) (*choice, error) {
 			failed = append(failed, a.err)
 			continue
 		}
-		if len(all) == 0 {
-			defer time.AfterFunc(c.opts.SuspectAfter, cancel).Stop()
+		if len(all) == 0 { // the first response starts the time limit for the others
+			timer := time.AfterFunc(c.opts.SuspectAfter, cancel)
+			defer timer.Stop()
 		}
 		all = append(all, a.info)
 		if id, oms := ompb.MainCluster(all); id != "" && oms > len(c.configured)/2 {

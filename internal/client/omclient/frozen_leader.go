@@ -27,8 +27,8 @@ func (c *Client) try(ctx context.Context, o *OM, req *ompb.Request) (*ompb.Respo
 	watch := time.AfterFunc(c.opts.SuspectAfter, func() { c.watchForNewLeader(ctx, o, abandon) })
 	defer watch.Stop()
 	resp, err := o.Submit(ctx, req)
-	if moved, ok := context.Cause(ctx).(*ozerr.Error); ok && err != nil {
-		return nil, moved
+	if cause, abandoned := context.Cause(ctx).(*ozerr.Error); abandoned && err != nil {
+		return nil, cause
 	}
 	return resp, err
 }

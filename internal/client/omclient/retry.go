@@ -128,7 +128,8 @@ func giveUp(ctx context.Context, last, err error) error {
 		Message: fmt.Sprintf("no answer from the metadata server in time: %v", last), Err: last}
 }
 
-// hintedLeader returns the om that an error names as the leader, or nil.
+// hintedLeader returns the om that an error names as the leader, or nil. It adds an unknown om to c.all, up to
+// maxHints of them.
 func (c *Client) hintedLeader(err error) *OM {
 	var e *ozerr.Error
 	if !errors.As(err, &e) {

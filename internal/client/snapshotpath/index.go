@@ -104,8 +104,9 @@ func keysIn(ctx context.Context, s Store, bucket client.BucketRef, names []strin
 		if err != nil {
 			return client.Listing{}, err
 		}
-		page.Objects = append(all.Objects, page.Objects...)
-		all = page
+		earlier := all.Objects
+		all = page // the last page says whether and where the listing continues
+		all.Objects = append(earlier, page.Objects...)
 		if all.Truncated {
 			break
 		}

@@ -107,6 +107,9 @@ func (f Folder) List(ctx context.Context, s Store, bucket client.BucketRef,
 	o.Prefix = strings.TrimPrefix(o.Prefix, f.Prefix)
 	o.At = f.At
 	page, err := s.ListObjects(ctx, bucket, o)
+	if err != nil {
+		return page, err
+	}
 	for i := range page.Objects {
 		page.Objects[i].Key = f.Prefix + page.Objects[i].Key
 	}
@@ -116,7 +119,7 @@ func (f Folder) List(ctx context.Context, s Store, bucket client.BucketRef,
 	if page.Next != "" {
 		page.Next = f.Prefix + page.Next
 	}
-	return page, err
+	return page, nil
 }
 
 // CheckWrite returns ozerr.InvalidRequest if one of the keys is in the folder of a time or of a snapshot.
@@ -127,11 +130,11 @@ func CheckWrite(ctx context.Context, s Store, bucket client.BucketRef, keys ...s
 		if f.Prefix == "" || f.Prefix == checked.Prefix {
 			continue
 		}
-		past, err := f.exists(ctx, s, bucket)
+		showsEarlierState, err := f.exists(ctx, s, bucket)
 		if err != nil {
 			return err
 		}
-		if past {
+		if showsEarlierState {
 			return ozerr.New(ozerr.InvalidRequest,
 				"%s shows an earlier state of the bucket, which cannot be changed", f.Prefix)
 		}

@@ -46,7 +46,7 @@ func Date(ns int64) time.Time {
 	return time.Unix(0, ns).UTC()
 }
 
-// matches reports whether the filter of r selects v.
+// matches reports whether the filter of r selects v. If the tags of v are unknown, it reports whether it may do so.
 func matches(r *Rule, v *Version) bool {
 	if !strings.HasPrefix(v.Key, r.Prefix) {
 		return false

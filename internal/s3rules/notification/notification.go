@@ -105,11 +105,11 @@ func Overlap(a, b *Rule) bool {
 // Known reports whether S3 defines this event, or this group of events with "*". If arn is a MinIO ARN, it
 // can also be an event that only MinIO has.
 func Known(event, arn string) bool {
-	group, name, ok := strings.Cut(event, ":")
-	if !ok || group != "s3" {
+	kindAndName, ok := strings.CutPrefix(event, "s3:")
+	if !ok {
 		return false
 	}
-	kind, rest, grouped := strings.Cut(name, ":")
+	kind, name, hasName := strings.Cut(kindAndName, ":")
 	names, ok := events[kind]
 	if ofMinIO(arn) && minioEvents[kind] != nil {
 		names = slices.Concat(names, minioEvents[kind])
@@ -119,9 +119,9 @@ func Known(event, arn string) bool {
 		return false
 	}
 	if len(names) == 0 { // such as s3:LifecycleTransition, unlike s3:ObjectCreated:Put
-		return !grouped
+		return !hasName
 	}
-	return rest == "*" || slices.Contains(names, rest)
+	return name == "*" || slices.Contains(names, name)
 }
 
 // events lists all S3 events, by group. Configurations may contain events that never occur in

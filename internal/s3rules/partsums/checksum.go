@@ -30,20 +30,19 @@ type algorithm struct {
 	poly uint64           // reversed polynomial for full-object checksums; 0: not supported
 }
 
-// algorithmOf returns how to combine the checksums of an algorithm. Each has the size of a value in bytes, the hash for
-// composite checksums, and the CRC polynomial for full-object checksums. nil and 0 mean that the type is not supported.
+// algorithmOf returns how to combine the checksums of an algorithm.
 func algorithmOf(name string) (algorithm, bool) {
 	switch name {
 	case "CRC32":
-		return algorithm{4, func() hash.Hash { return crc32.NewIEEE() }, crc32.IEEE}, true
+		return algorithm{size: 4, hash: func() hash.Hash { return crc32.NewIEEE() }, poly: crc32.IEEE}, true
 	case "CRC32C":
-		return algorithm{4, func() hash.Hash { return crc32c.New() }, crc32.Castagnoli}, true
+		return algorithm{size: 4, hash: func() hash.Hash { return crc32c.New() }, poly: crc32.Castagnoli}, true
 	case "CRC64NVME":
-		return algorithm{8, nil, 0x9a6c9329ac4bc9b5}, true
+		return algorithm{size: 8, poly: 0x9a6c9329ac4bc9b5}, true
 	case "SHA1":
-		return algorithm{20, sha1.New, 0}, true
+		return algorithm{size: 20, hash: sha1.New}, true
 	case "SHA256":
-		return algorithm{32, sha256.New, 0}, true
+		return algorithm{size: 32, hash: sha256.New}, true
 	}
 	return algorithm{}, false
 }
@@ -204,7 +203,9 @@ func Join(sums []*ompb.Checksum, parts ...*ompb.Part) (joined []*ompb.Checksum) 
 		infos[i] = &ompb.PartInfo{Number: p.Number, Size: p.Size, Checksums: p.Checksums}
 	}
 	for _, s := range sums {
-		if a, ok := algorithmOf(s.Algorithm); !ok || a.poly == 0 {
+		a, isKnown := algorithmOf(s.Algorithm)
+		isCRC := isKnown && a.poly != 0
+		if !isCRC {
 			continue
 		}
 		if sum, err := combine(s.Algorithm, FullObject, infos); err == nil && sum != nil {

@@ -92,6 +92,6 @@ func (m *Minter) mint(t *dnpb.BlockToken, expires time.Time) []byte {
 	if err != nil {
 		return nil // the user name is not UTF-8; datanodes refuse the empty token
 	}
-	// This appends the HMAC of out to out.
-	return m.key.sum(out, out)
+	signedPart := out
+	return m.key.sum(out, signedPart) // appends the HMAC
 }

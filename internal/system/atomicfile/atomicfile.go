@@ -91,5 +91,6 @@ func CreateFile(path string, data []byte) (created bool, err error) {
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return false, err
 	}
-	return err == nil, Sync(dir)
+	created = err == nil
+	return created, Sync(dir)
 }

@@ -22,6 +22,7 @@ func WithTimeout(parent context.Context, silence time.Duration,
 			left := min(time.Until(expiry), time.Until(ctx.latest))
 			if left <= 0 {
 				end(context.DeadlineExceeded)
+				return
 			}
 			select {
 			case <-running.Done():

@@ -30,8 +30,9 @@ func Open(service string, trusted *x509.CertPool, log zerolog.Logger) *Exporter 
 	c, err := newCollector(trusted, log)
 	if err != nil {
 		log.Warn().Err(err).Msg("no traces are sent")
+		return nil
 	}
-	if c == nil {
+	if c == nil { // no endpoint is configured
 		return nil
 	}
 	ctx := context.Background()
