@@ -81,9 +81,10 @@ func (s *Server) checkKeyFiles() error {
 	return s.node.View(func(tx *table.Txn) error {
 		// Token keys show that the cluster has run in secure mode, and so has had an admin key before this new one.
 		if file := s.newKeyFiles.admin; file != "" && len(state.TokenKeys(tx)) > 0 {
+			dropErr := s.dropNewKeyFiles()
 			return errors.Join(fmt.Errorf(
 				"the admin key %s is missing: put a copy there, every other server has one; if there is none, "+
-					"put a new admin key on all servers (openssl rand -hex 32)", file), s.dropNewKeyFiles())
+					"put a new admin key on all servers (openssl rand -hex 32)", file), dropErr)
 		}
 		missing := s.secrets.Sealer.MissingSecretKey(tx, s.cfg.LostSecretKeys)
 		if missing == "" {
@@ -94,9 +95,10 @@ func (s *Server) checkKeyFiles() error {
 		if s.cfg.SecretKey != "" {
 			file = "ozone.om.s3.secret.key"
 		}
+		dropErr := s.dropNewKeyFiles()
 		return errors.Join(fmt.Errorf("the S3 secrets of all users are encrypted with another secret key than the "+
 			"one in %s: put the old %s there; if it is lost for good, set ozone.om.s3.secret.key.lost=%s and give "+
-			"all users new secrets (docs/reference/security.md)", file, secretKeyName, missing), s.dropNewKeyFiles())
+			"all users new secrets (docs/reference/security.md)", file, secretKeyName, missing), dropErr)
 	})
 }
 

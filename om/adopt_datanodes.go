@@ -99,7 +99,8 @@ func (s *Server) checkAdoptable(hb *dnpb.Heartbeat) error {
 	name := describeNode(hb.Node)
 	sinceLeader := time.Duration(hb.LedNs) // since a leader last answered the datanode
 	// An answer from before this om's start does not show that the other leader still runs.
-	recently := min(s.cfg.Placement.StaleAfter, time.Since(s.opened)-time.Second)
+	const marginAfterStart = time.Second
+	recently := min(s.cfg.Placement.StaleAfter, time.Since(s.opened)-marginAfterStart)
 	switch {
 	case hb.Recovery > s.node.Identity().Recovery: // the datanode follows a later recovery, so this om must exit
 		return s.supersede(hb)

@@ -51,7 +51,7 @@ type backupNode struct {
 	sought     repair.Sought // since then
 }
 
-// answerBackupState answers GetBackupState.
+// answerBackupState returns the state of the backup, with the optional parts that the request asks for.
 func (s *Server) answerBackupState(ctx context.Context, t *leaderState,
 	req *ompb.GetBackupState) (*ompb.BackupState, error) {
 	state, err := s.backupState(ctx, t, req)
@@ -109,10 +109,12 @@ func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetB
 		}
 		out.Restoring = false
 	}
-	if !out.Restoring {
-		return out, t.describeMissing(out, req.Address)
+	if out.Restoring {
+		err = s.continueRestore(ctx, t, req, out)
+	} else {
+		err = t.describeMissing(out, req.Address)
 	}
-	return out, s.continueRestore(ctx, t, req, out)
+	return out, err
 }
 
 // continueRestore takes a gateway's offer to serve the backup, and adds the progress of the restore to out. The caller
@@ -123,7 +125,8 @@ func (s *Server) continueRestore(ctx context.Context, t *leaderState, req *ompb.
 	// One gateway serves the backup at a time. Another takes over only when that one has fallen silent.
 	wasUnserved := time.Since(b.heard) > backupSilence
 	mayServe := req.Address == b.address || wasUnserved
-	if req.Address != "" && mayServe {
+	isOffer := req.Address != ""
+	if isOffer && mayServe {
 		b.address = req.Address
 		b.heard = time.Now()
 		b.offer.Store(req)
@@ -133,7 +136,7 @@ func (s *Server) continueRestore(ctx context.Context, t *leaderState, req *ompb.
 		}
 	}
 	// An offer clears the last error, and a gateway that cannot serve sets it. A mere query leaves it as it is.
-	if req.Address != "" || req.Error != "" {
+	if isOffer || req.Error != "" {
 		b.trouble = req.Error
 	}
 	out.Trouble = b.trouble
@@ -184,8 +187,11 @@ func (t *leaderState) describeMissing(out *ompb.BackupState, address string) err
 	checking, fetching, err := t.repair.Checking()
 	out.Checking = checking && out.Restore != nil // of interest only after a restore
 	out.Lacking = fetching
-	if err != nil || !t.repair.LacksBlocks() {
+	if err != nil {
 		return err
+	}
+	if !t.repair.LacksBlocks() {
+		return nil
 	}
 	out.Lacking = true
 	if address != "" {

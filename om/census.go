@@ -64,7 +64,7 @@ func (s *Server) mayFail(ctx context.Context, t *leaderState) (*ompb.Safety, ans
 	}
 }
 
-// mayFailForMetrics returns nil if this om does not lead.
+// mayFailForMetrics returns how many disks, machines and racks may fail now, or nil if this om does not lead.
 func (s *Server) mayFailForMetrics() *ompb.Safety {
 	t := s.currentTerm()
 	if t == nil || !s.isOpen() {
@@ -159,10 +159,13 @@ func (s *Server) probeOMs(ctx context.Context, t *leaderState,
 		logged = s.node.Applied()
 	}
 	behind := func(m membership.Standing) bool { return keepsUp(m, t.term) && m.Info.Applied < logged }
-	for began := time.Now(); ; {
+	began := time.Now()
+	for {
 		oms = s.member.Standings(ctx)
-		waits := slices.ContainsFunc(oms, behind) && time.Since(began) < writeProbeTimeout
-		if !waits || !ticks.Sleep(ctx, 50*time.Millisecond) {
+		if !slices.ContainsFunc(oms, behind) || time.Since(began) >= writeProbeTimeout {
+			return oms, logged, nil
+		}
+		if !ticks.Sleep(ctx, 50*time.Millisecond) {
 			return oms, logged, nil
 		}
 	}

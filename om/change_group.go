@@ -11,7 +11,8 @@ import (
 // changeGroup carries out a change of the group of oms. Finalizing an upgrade is irreversible, so it is
 // refused while a running datanode or gateway has not been upgraded.
 func (s *Server) changeGroup(ctx context.Context, op *ompb.ChangeGroup) (*ompb.Response, error) {
-	if op.Action == ompb.ChangeGroup_FINALIZE && s.member.Leads() {
+	finalizes := op.Action == ompb.ChangeGroup_FINALIZE
+	if finalizes && s.member.Leads() {
 		for _, n := range s.view.Nodes() {
 			isRunning := n.ID != ompb.BackupNode && n.Health == fleet.Healthy
 			if isRunning && n.FeatureLevel < s.cfg.Raft.Release.Level() {
@@ -20,7 +21,7 @@ func (s *Server) changeGroup(ctx context.Context, op *ompb.ChangeGroup) (*ompb.R
 			}
 		}
 	}
-	if t := s.currentTerm(); t != nil && op.Action == ompb.ChangeGroup_FINALIZE {
+	if t := s.currentTerm(); finalizes && t != nil {
 		if name := t.gateways.OlderThan(s.cfg.Raft.Release.Level()); name != "" {
 			return nil, ozerr.New(ozerr.InvalidArgument, "gateway %s runs an older version: upgrade it first", name)
 		}

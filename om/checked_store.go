@@ -149,7 +149,8 @@ func (c *checkedStore) ListBlocks(ctx context.Context, node *commonpb.Node,
 	defer cancel()
 	req.Node = node.Id
 	req.Token = c.token(req.Container)
-	return resp, c.client(node).Call(ctx, "dn.ListBlocks", req, resp)
+	err := c.client(node).Call(ctx, "dn.ListBlocks", req, resp)
+	return resp, err
 }
 
 func (c *checkedStore) Read(ctx context.Context, node *commonpb.Node, req *dnpb.ReadRequest,

@@ -50,7 +50,8 @@ func (f *foreignNodes) add(hb *dnpb.Heartbeat) (isNew, invited bool) {
 		Backup: hb.Backup}
 	f.byID[hb.Node.Id] = foreignNode{Heartbeat: kept, at: time.Now()}
 	f.isNotEmpty.Store(true)
-	return !known, slices.ContainsFunc(f.invited, func(i *dnpb.Heartbeat) bool { return i.Node.Id == hb.Node.Id })
+	invited = slices.ContainsFunc(f.invited, func(i *dnpb.Heartbeat) bool { return i.Node.Id == hb.Node.Id })
+	return !known, invited
 }
 
 // remove forgets a datanode that follows this om now.

@@ -96,7 +96,7 @@ func (g gauges) datanodes() {
 		func(t *leaderState) int { return t.orders.Count() })
 }
 
-// countDatanodes returns how many datanodes have a health. That includes the datanodes in service that have sent no
+// countDatanodes returns how many datanodes have the health h. That includes those in service that have sent no
 // heartbeat since this om started.
 func (g gauges) countDatanodes(h fleet.Health) (count int) {
 	known := map[string]bool{}

@@ -25,9 +25,11 @@ func (s *Server) addReported(tx *table.Txn, resp *ompb.Response) {
 			s.addHeartbeatFacts(n)
 		}
 	case *ompb.Response_Containers:
-		s.addContainers(tx, r.Containers.Containers, false)
+		const withReplicas = false
+		s.addContainers(tx, r.Containers.Containers, withReplicas)
 	case *ompb.Response_Container:
-		s.addContainers(tx, []*ompb.ContainerInfo{r.Container}, true)
+		const withReplicas = true
+		s.addContainers(tx, []*ompb.ContainerInfo{r.Container}, withReplicas)
 	case *ompb.Response_Bucket:
 		s.subtractSharedHistory(r.Bucket)
 	case *ompb.Response_Buckets:

@@ -33,13 +33,17 @@ func (s *Server) leaseJob(ctx context.Context, t *leaderState, req *ompb.LeaseJo
 		return &ompb.Response{}, err
 	}
 	lease, err := t.jobs.Lease(time.Now(), req)
+	resp := &ompb.Response{Result: &ompb.Response_JobLease{JobLease: lease}}
+	if err != nil {
+		return resp, err
+	}
 	runsBackup := req.Job == ompb.BackupJob && lease.GetPeriodNs() > 0 // the lease was granted
 	if runsBackup && !s.backupNeeds().GetContinuous() {
 		// Record that a backup is expected, so that the status reports its absence even after a restart.
 		// If this fails, the next renewal tries again.
 		_, _ = s.node.Change(ctx, ompb.New(&ompb.ExpectBackup{Continuous: true}))
 	}
-	return &ompb.Response{Result: &ompb.Response_JobLease{JobLease: lease}}, err
+	return resp, nil
 }
 
 // backupNeeds returns nil if om has not recorded any, or the store is paused.

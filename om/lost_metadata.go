@@ -53,8 +53,11 @@ func (s *Server) checkAbandoned() error {
 		}
 		return true
 	})
-	if !abandoned || err != nil {
+	if err != nil {
 		return err
+	}
+	if !abandoned {
+		return nil
 	}
 	return ozerr.New(ozerr.Unavailable,
 		"cluster %v is new, but the datanodes belong to another one: if its metadata was lost, restore it "+

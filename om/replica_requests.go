@@ -61,9 +61,11 @@ func (s *Server) reportBadReplica(ctx context.Context, t *leaderState, req *ompb
 	}
 	// CloseContainer returns at once if another request has begun the closing, so only the table shows the outcome.
 	info, err := raftnode.Read(s.node, func(tx *table.Txn) *ompb.ContainerInfo { return state.Container(tx, id) })
-	isStillOpen := info != nil && info.State == dnpb.ContainerState_OPEN
-	if err == nil && isStillOpen {
+	if err != nil {
+		return err
+	}
+	if info != nil && info.State == dnpb.ContainerState_OPEN {
 		return ozerr.New(ozerr.Unavailable, "another request is closing container %d, and may fail", id)
 	}
-	return err
+	return nil
 }

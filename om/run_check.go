@@ -105,7 +105,10 @@ func (s *Server) checkIsDue(ctx context.Context, t *leaderState) (bool, error) {
 		}
 	}
 	record, err := s.checkRecord()
-	return check.Due(record, born, time.Now(), s.cfg.CheckInterval), err
+	if err != nil {
+		return false, err
+	}
+	return check.Due(record, born, time.Now(), s.cfg.CheckInterval), nil
 }
 
 func (s *Server) checkRecord() (*ompb.CheckRecord, error) {

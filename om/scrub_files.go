@@ -29,9 +29,10 @@ type keyInUse struct {
 // scrubFiles verifies the files of this om, and returns the damage. A key file that has changed is not overwritten,
 // because an operator may have prepared it for the next start. The key in use is saved beside it.
 func (s *Server) scrubFiles() ([]*ompb.Finding, error) {
-	damage, err := s.node.Scrub()
+	damage, scrubErr := s.node.Scrub() // the key files are checked even if this fails
 	for _, key := range s.keysInUse {
-		if stored, _ := uncached.ReadFile(key.path); keyfile.Keeps(stored, key.content) {
+		stored, _ := uncached.ReadFile(key.path) // an unreadable file counts as changed
+		if keyfile.Keeps(stored, key.content) {
 			continue
 		}
 		saved := keyfile.InUseName(key.path, key.content)
@@ -42,5 +43,5 @@ func (s *Server) scrubFiles() ([]*ompb.Finding, error) {
 			"%s no longer has the key that is in use; unless you have changed the key, replace the file with %s",
 			key.path, saved)})
 	}
-	return damage, err
+	return damage, scrubErr
 }

@@ -68,8 +68,10 @@ func (s *Server) backupPart(ctx context.Context, req *ompb.GetBackup) (*ompb.Bac
 		return nil, headerErr
 	case errors.Is(changesErr, raftnode.ErrNoChanges), h.Cluster != req.Cluster, h.Recovery != req.Recovery:
 		return &ompb.BackupPart{Id: "none"}, nil // the caller needs a new base
-	case changesErr != nil || len(changes) == 0: // Wrap returns nil for nil
+	case changesErr != nil:
 		return &ompb.BackupPart{Index: index}, ozerr.Wrap(ozerr.Unavailable, changesErr, "read the log")
+	case len(changes) == 0:
+		return &ompb.BackupPart{Index: index}, nil
 	}
 	h.After = req.Have
 	h.Index = index

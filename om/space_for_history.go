@@ -80,9 +80,11 @@ func (s *Server) withReclaimable(t *leaderState, nodes []fleet.Status) []fleet.S
 		return nodes
 	}
 	use, err := s.measureUse(t)
+	if err != nil {
+		return nodes
+	}
 	stored := use.Datanodes
-	isEmpty := stored.Blocks == 0 || stored.Live == 0
-	if err != nil || isEmpty {
+	if stored.Blocks == 0 || stored.Live == 0 {
 		return nodes
 	}
 	// Of a node's used bytes, liveShare belongs to blocks that have not been deleted, and reclaimableShare of those can

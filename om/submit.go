@@ -111,13 +111,14 @@ func (s *Server) group(req *ompb.GetGroup) (resp *ompb.Response, err error) {
 			return nil, err
 		}
 	}
-	if resp, err = s.member.Info(); err == nil {
-		info := resp.GetGroup()
-		info.Damage = damage
-		// After a recovery of the metadata, the datanodes follow this om only once they have been adopted.
-		info.Unadopted = info.Recovery != 0 && s.checkFollowed() != nil
+	if resp, err = s.member.Info(); err != nil {
+		return resp, err
 	}
-	return resp, err
+	info := resp.GetGroup()
+	info.Damage = damage
+	// After a recovery of the metadata, the datanodes follow this om only once they have been adopted.
+	info.Unadopted = info.Recovery != 0 && s.checkFollowed() != nil
+	return resp, nil
 }
 
 // answerClient answers a request that is not about the group of oms.
@@ -200,7 +201,8 @@ func (s *Server) answerAsLeader(ctx context.Context, req *ompb.Request) (*ompb.R
 		return s.checkStop(ctx, t, op.CheckStop)
 	case *ompb.Request_AnnounceGateway:
 		t.gateways.Announce(op.AnnounceGateway)
-		return &ompb.Response{Result: &ompb.Response_KeyTrial{KeyTrial: t.keyTrials.Exchange(op.AnnounceGateway)}}, nil
+		nextTrial := t.keyTrials.Exchange(op.AnnounceGateway) // also records the gateway's answer to an earlier trial
+		return &ompb.Response{Result: &ompb.Response_KeyTrial{KeyTrial: nextTrial}}, nil
 	case *ompb.Request_CountKeyUses:
 		return s.pollKeyUses(t, op.CountKeyUses), nil
 	case *ompb.Request_ResealSecrets:
@@ -289,24 +291,24 @@ func (s *Server) read(ctx context.Context, req *ompb.Request) (resp *ompb.Respon
 
 // addTokens lets the caller read the blocks that a response lists.
 func (s *Server) addTokens(ctx context.Context, req *ompb.Request, resp *ompb.Response) error {
-	list := resp.GetBlockPage().GetBlocks()
-	page := resp.GetContainerBlocks()
+	objectBlocks := resp.GetBlockPage().GetBlocks()
 	if req.GetGetKey() != nil {
-		list = resp.GetKey().GetKey().GetBlocks()
+		objectBlocks = resp.GetKey().GetKey().GetBlocks()
 	}
-	if len(list) == 0 && page == nil {
+	containerPage := resp.GetContainerBlocks()
+	if len(objectBlocks) == 0 && containerPage == nil {
 		return nil
 	}
 	t, err := s.leader(ctx)
 	if err != nil {
 		return err
 	}
-	t.tokens.SignBlocks(list, req.User)
-	if page != nil {
+	t.tokens.SignBlocks(objectBlocks, req.User)
+	if containerPage != nil {
 		// A token for a block id without a local id is valid for the whole container.
-		whole := &commonpb.Block{Id: &commonpb.BlockID{Container: page.Container.Id}}
+		whole := &commonpb.Block{Id: &commonpb.BlockID{Container: containerPage.Container.Id}}
 		t.tokens.SignBlocks([]*commonpb.Block{whole}, req.User)
-		page.Token = whole.Token
+		containerPage.Token = whole.Token
 	}
 	return nil
 }

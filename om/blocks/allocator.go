@@ -219,14 +219,15 @@ func (a *allocator) wantedOpenCount(r allocRequest) int {
 		return 1 // a client that retries after a failure needs only one
 	}
 	disks := a.view.UsableDisks(a.cfg.MinFree)
-	if shards := r.layout.Shards(); shards > 0 {
-		if r.layout.Data > 1 && r.count >= busyWriter {
-			// A writer that leases many blocks at once gets more containers, so that every disk has a data shard.
-			shards = r.layout.Data
-		}
-		return max(1, (disks+shards-1)/shards) // rounded up
+	shards := r.layout.Shards()
+	if shards <= 0 { // replicated, not erasure-coded
+		return max(1, disks/r.factor)
 	}
-	return max(1, disks/r.factor)
+	if r.layout.Data > 1 && r.count >= busyWriter {
+		// A writer that leases many blocks at once gets more containers, so that every disk has a data shard.
+		shards = r.layout.Data
+	}
+	return max(1, (disks+shards-1)/shards) // rounded up
 }
 
 // hasOpen reports whether one of the containers is open. Clients continue to exclude containers long

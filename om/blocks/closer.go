@@ -137,12 +137,12 @@ func (c *closer) order(ctx context.Context, cc *closingContainer, nodes []string
 		msg := &dnpb.Order{
 			What: &dnpb.Order_CloseContainer{CloseContainer: &dnpb.CloseContainer{Container: cc.info.Id}},
 		}
-		err := c.orders.Give(ctx, id, msg, func() {
+		onDone := func() {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			cc.closed[id] = true
-		})
-		if err != nil {
+		}
+		if err := c.orders.Give(ctx, id, msg, onDone); err != nil {
 			c.mu.Lock()
 			delete(cc.ordered, id)
 			c.mu.Unlock()

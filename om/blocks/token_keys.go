@@ -60,7 +60,7 @@ func (k *TokenKeys) renew(ctx context.Context, now time.Time) ([]*ompb.SealedTok
 	if len(rows) > 0 && now.Sub(time.Unix(0, rows[len(rows)-1].CreatedNs)) < k.cfg.TokenKeyRotation {
 		return rows, keys, nil
 	}
-	row, key := k.make(lastID, now)
+	row, key := k.generate(lastID, now)
 	rows = append(rows, row)
 	keys = append(keys, key)
 	op := &ompb.SetTokenKeys{Keys: rows}
@@ -93,8 +93,8 @@ func (k *TokenKeys) usable(rows []*ompb.SealedTokenKey) (usable []*ompb.SealedTo
 	return usable, keys
 }
 
-// make returns a new token key, which is not in the metadata yet. last is the id of the previous one.
-func (k *TokenKeys) make(last uint64, now time.Time) (*ompb.SealedTokenKey, *dnpb.TokenKey) {
+// generate returns a new token key, which is not in the metadata yet. last is the id of the previous one.
+func (k *TokenKeys) generate(last uint64, now time.Time) (*ompb.SealedTokenKey, *dnpb.TokenKey) {
 	secret := make([]byte, blocktoken.KeySize)
 	_, _ = rand.Read(secret) // never fails, see crypto/rand
 	// Datanodes cache token keys by id, so an id must never be used twice.

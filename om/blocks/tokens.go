@@ -107,10 +107,11 @@ func (t *Tokens) SignOrders(orders []*dnpb.Order) {
 		if r == nil {
 			continue
 		}
-		o = proto.CloneOf(o)
-		o.GetReconcileContainer().Token = t.signer.Load().minter.Read(&commonpb.BlockID{Container: r.Container}, "om",
-			t.keys.clock().Date.Add(orderTokenLife))
-		orders[i] = o
+		signed := proto.CloneOf(o)
+		minter := t.signer.Load().minter
+		expiry := t.keys.clock().Date.Add(orderTokenLife)
+		signed.GetReconcileContainer().Token = minter.Read(&commonpb.BlockID{Container: r.Container}, "om", expiry)
+		orders[i] = signed
 	}
 }
 

@@ -17,7 +17,7 @@ func (a *allocator) containersToClose(now time.Time) []uint64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var out []uint64
-	wantedParity := map[[2]string]int{} // that new containers get, by replication and scheme
+	wantedParity := map[[2]string]int{} // caches the parity of new containers, by replication and scheme
 	lacksParity := func(c *ompb.ContainerInfo) bool {
 		choice := [2]string{c.Replication, c.Scheme}
 		if _, known := wantedParity[choice]; !known {

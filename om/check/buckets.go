@@ -155,7 +155,10 @@ func (p *pass) snapshot(row, value []byte) error {
 func (p *pass) settingChange(row, value []byte) error {
 	var change ompb.SettingChange
 	bucketID, name, position, err := splitName(row, positionSize)
-	if err = cmp.Or(err, proto.Unmarshal(value, &change)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := proto.Unmarshal(value, &change); err != nil {
 		return err
 	}
 	isOfIAM := bucketID == 0 && change.Iam != nil // users and policies belong to no bucket
@@ -172,7 +175,7 @@ func (p *pass) settingChange(row, value []byte) error {
 }
 
 // counter notes the totals that a row of volumeTable or usageTable records. They are compared later with what the pass
-// has counted. For a volume, the "objects" are its buckets.
+// has counted. For a volume, the "objects" are its buckets. A malformed row is noted too, as far as it was decoded.
 func (p *pass) counter(key, value []byte) (err error) {
 	if key[0] == volumeTable {
 		var v ompb.VolumeInfo
@@ -254,12 +257,14 @@ func (p *pass) describeCounter(key string) (string, *ompb.CounterMend) {
 		return "the number of soft-deleted objects in " + p.names.bucket(number(row)),
 			&ompb.CounterMend{Row: &ompb.CounterMend_History{History: number(row)}}
 	case len(row) > 0 && row[0] == 'm':
-		objects, _ := p.describeCounter(key[:1] + key[2:]) // the same key without the 'm'
-		return strings.Replace(objects, "number", "metadata", 1), usage
+		// The name is derived from the counter of objects, which has the same key without the 'm'.
+		name, _ := p.describeCounter(key[:1] + key[2:])
+		return strings.Replace(name, "number", "metadata", 1), usage
 	case len(row) == 1+idSize && row[0] == 'b':
 		return "the number of objects in " + p.names.bucket(number(row[1:])), usage
 	case len(row) > 0 && row[0] == 'v':
 		return "the number of objects in /" + key[2:], usage
 	}
-	return fmt.Sprintf("the number of objects of the user %q", row[min(1, len(row)):]), usage
+	user := row[min(1, len(row)):] // after the 'u'
+	return fmt.Sprintf("the number of objects of the user %q", user), usage
 }

@@ -134,9 +134,11 @@ func checkAndMend(ctx context.Context, store Store, step func(float64) error) (m
 		}
 	}
 	// m is the result of the last round. A finding that it still has was not mended after all.
-	return m, slices.DeleteFunc(mended, func(f *ompb.Finding) bool {
-		return slices.ContainsFunc(m.list, func(still *ompb.Finding) bool { return still.Text == f.Text })
-	}), nil
+	persists := func(f *ompb.Finding) bool {
+		return slices.ContainsFunc(m.list, func(latest *ompb.Finding) bool { return latest.Text == f.Text })
+	}
+	mended = slices.DeleteFunc(mended, persists)
+	return m, mended, nil
 }
 
 // mendsAtOnce is the number of corrections in one entry of the log.

@@ -75,10 +75,13 @@ func (d *data) compare(ctx context.Context, p *page) (*comparison, error) {
 	for _, m := range members {
 		c.unknown = append(c.unknown, len(m.stored)) // only the blocks that om does not list are left
 	}
-	return c, errors.Join(ctx.Err(), d.reportProgress(0, 0)) // reports the progress that compareBlock has counted
+	ctxErr := ctx.Err()
+	reportErr := d.reportProgress(0, 0) // adds nothing, because compareBlock has counted the progress
+	return c, errors.Join(ctxErr, reportErr)
 }
 
-// compareBlock returns the flaws of a block that is in use.
+// compareBlock returns the flaws of a block that is in use. It compares the metadata with what the members have listed.
+// If read is true, it also reads the copies that match.
 func (d *data) compareBlock(ctx context.Context, p *page, members []*member, b block, read bool) (flaws []flaw,
 	err error) {
 	if p.info == nil {

@@ -186,7 +186,7 @@ func (d *data) findUnknownContainers(ctx context.Context) error {
 	allHaveReported := d.store.AllHaveReported()
 	severity := ompb.Finding_ERROR
 	reported := d.store.Reported()
-	err := d.store.View(ctx, func(rows Rows) error {
+	viewErr := d.store.View(ctx, func(rows Rows) error {
 		unknown = slices.DeleteFunc(reported, func(id uint64) bool {
 			return loadContainer(rows, id) != nil || isRetired(rows, id)
 		})
@@ -195,8 +195,8 @@ func (d *data) findUnknownContainers(ctx context.Context) error {
 		}
 		return nil
 	})
-	// om may have forgotten an empty container since the first call. It does so only when no datanode reports the
-	// container any more, so a second call rules that case out.
+	// om may have forgotten an empty container since the reports were read. It does so only when no datanode reports
+	// the container any more, so reading the reports again rules that case out.
 	reported = d.store.Reported()
 	for _, id := range unknown {
 		if _, still := slices.BinarySearch(reported, id); still {
@@ -208,7 +208,7 @@ func (d *data) findUnknownContainers(ctx context.Context) error {
 	if !allHaveReported && d.options.Last.GetDeletionsStopped() {
 		d.repeatUnknownContainers()
 	}
-	return err
+	return viewErr // the findings above are added even if the view has failed
 }
 
 // isRetired reports whether om has emptied and forgotten a container. om has the remains of such a container erased.

@@ -167,7 +167,9 @@ func decodeVersion(value []byte) (v *ompb.KeyInfo, bodies [][]byte, err error) {
 		rest = rest[positionSize:]
 	}
 	v = &ompb.KeyInfo{}
-	return v, bodies, errors.Join(mergeInto(v, head), mergeInto(v, rest))
+	headErr := mergeInto(v, head)
+	restErr := mergeInto(v, rest)
+	return v, bodies, errors.Join(headErr, restErr)
 }
 
 func mergeInto(v *ompb.KeyInfo, encoded []byte) error {

@@ -58,9 +58,9 @@ func (d *data) readBlock(ctx context.Context, b block, e *commonpb.Encoding, mem
 	readings := make([]*reading, len(members))
 	for i, m := range members {
 		readings[i] = &reading{member: m}
-		if i == len(d.buffers) {
-			d.buffers = append(d.buffers, make([]byte, cellSize))
-		}
+	}
+	for len(d.buffers) < len(members) { // later blocks reuse the buffers
+		d.buffers = append(d.buffers, make([]byte, cellSize))
 	}
 	whole := newStripes(b, e, readings) // checks that the pieces of an encoded block fit together
 	length := b.length                  // of what each datanode has
@@ -260,7 +260,8 @@ func (s *stripes) judge() []flaw {
 				s.encoding.Data)}}
 	}
 	// A trailer has the checksums of all units, and then the length and the checksum of the block.
-	want := binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint64(s.trailer, s.length), s.crc)
+	want := binary.LittleEndian.AppendUint64(s.trailer, s.length)
+	want = binary.LittleEndian.AppendUint32(want, s.crc)
 	for i, r := range s.pieces {
 		if s.wrongParity[i] || !bytes.Equal(s.trailers[i], want) {
 			r.fail(r.flaw(KindDamagedCopy, "has pieces that do not fit those of the other shards"))

@@ -80,9 +80,10 @@ func (p *pass) checkNewestNoncurrent(row, key []byte, v *ompb.KeyInfo, name func
 	case currentRow == nil && v.DeleteMarker:
 		p.expectRow(rowKey(markerTable, row[:idSize], key), orderOf(v), name, row)
 	case currentRow == nil:
-		p.addObject(p.add(ompb.Finding_ERROR, KindMissingRow,
-			"a key has noncurrent versions, but neither a current one nor a delete marker"), name())
-	case err == nil && bytes.Compare(orderOf(current), orderOf(v)) <= 0:
+		finding := p.add(ompb.Finding_ERROR, KindMissingRow,
+			"a key has noncurrent versions, but neither a current one nor a delete marker")
+		p.addObject(finding, name())
+	case err == nil && bytes.Compare(orderOf(v), orderOf(current)) >= 0:
 		p.invalid(name(), "a noncurrent version is not older than the current one")
 	}
 }
@@ -97,8 +98,8 @@ func (p *pass) pastVersion(row, value []byte) error {
 	}
 	name := func() string { return p.names.pastVersion(bucket, key) }
 	if p.buckets[bucket] == nil {
-		p.addObject(p.add(ompb.Finding_ERROR, KindMissingRow, "the bucket of a soft-deleted object does not exist"),
-			name())
+		finding := p.add(ompb.Finding_ERROR, KindMissingRow, "the bucket of a soft-deleted object does not exist")
+		p.addObject(finding, name())
 	}
 	p.expectRow(rowKey(removalTable, row[:idSize], position), key, name, nil)
 	p.version(v, bodies, rowKey(pastReference, row[:idSize], position), name)

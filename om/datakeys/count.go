@@ -15,8 +15,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// count returns what needs each encryption key. It also lists the keys that no object needs, if they were recorded
-// earlier or a gateway has them. Keys in use come first, and then those that were in use last.
+// count returns how many objects need each encryption key. Unused keys are listed too, if they were recorded earlier or
+// a gateway has them. They follow the keys in use, with the most recently used first.
 func count(ctx context.Context, tx *table.Txn, gateways []*ompb.AnnounceGateway,
 	now time.Time) ([]*ompb.KeyUse, error) {
 	uses := knownKeys(tx, gateways, now)

@@ -69,10 +69,12 @@ func (t *mqttTarget) connect(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
-		if a, ok := response.(*packets.ConnackPacket); !ok {
+		ack, ok := response.(*packets.ConnackPacket)
+		if !ok {
 			return errors.New("the broker did not answer the connection request")
-		} else if a.ReturnCode != packets.Accepted {
-			return mqttRefusal(a.ReturnCode)
+		}
+		if ack.ReturnCode != packets.Accepted {
+			return mqttRefusal(ack.ReturnCode)
 		}
 		return nil
 	})

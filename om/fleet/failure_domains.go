@@ -30,13 +30,13 @@ func Exposure(replicas []FailureDomain) int {
 	shared := 0 // the most replicas that share a machine with any one replica
 	oneRack := len(replicas) > 1
 	for _, p := range replicas {
-		here := -1 // the loop also counts p itself
+		onMachine := 0
 		for _, q := range replicas {
 			if q == p {
-				here++
+				onMachine++
 			}
 		}
-		shared = max(shared, here)
+		shared = max(shared, onMachine-1) // without p itself
 		oneRack = oneRack && p.Rack == replicas[0].Rack
 	}
 	if oneRack {

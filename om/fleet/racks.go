@@ -45,7 +45,8 @@ func (r *Racks) Locate(n *commonpb.Node) {
 	}
 	r.failed = err
 	address, _, _ := net.SplitHostPort(n.Address) // "" after an error, which has no rack
-	if n.Rack = r.byHost[n.Host]; n.Rack == "" {
+	n.Rack = r.byHost[n.Host]
+	if n.Rack == "" {
 		n.Rack = r.byHost[address]
 	}
 }

@@ -45,17 +45,21 @@ func (p Policy) Fill(cluster, working []Candidate) (f Filling) {
 	for {
 		d.Writable = slices.DeleteFunc(d.Writable, func(n Candidate) bool { return n.Remaining == 0 })
 		layout, ok := p.Layout(d)
+		if !ok {
+			return f
+		}
 		// The layout stays the same until a datanode is full.
 		for hasFilledOne := false; !hasFilledOne; {
 			chosen := p.Place(layout, d, random.IntN)
-			if !ok || chosen == nil {
+			if chosen == nil {
 				return f
 			}
 			hasChoice := len(chosen) < len(d.Writable)
 			bytes := nextShard(chosen, share, hasChoice)
 			for _, n := range chosen {
-				d.Writable[slices.Index(d.Writable, n)].Remaining -= bytes
-				hasFilledOne = hasFilledOne || n.Remaining == bytes // n is a copy from before the subtraction
+				node := &d.Writable[slices.Index(d.Writable, n)]
+				node.Remaining -= bytes
+				hasFilledOne = hasFilledOne || node.Remaining == 0
 			}
 			f.Objects += bytes * uint64(max(layout.Data, 1))
 			f.OnDisks += bytes * uint64(len(chosen))

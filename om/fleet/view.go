@@ -92,7 +92,7 @@ func (v *View) RestartedWithin(id string, d time.Duration) bool {
 	return n != nil && v.now().Sub(n.restarted) < d
 }
 
-// NewView returns an empty view; now nil is time.Now.
+// NewView returns an empty view. If now is nil, it uses time.Now.
 func NewView(cfg Config, now func() time.Time) *View {
 	if now == nil {
 		now = time.Now

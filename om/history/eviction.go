@@ -149,13 +149,14 @@ func (s *Service) drop(ctx context.Context, b bucket, op *ompb.ExpireHistory,
 	}
 	// A budget counts the sizes of versions. In a shortage, only freed blocks help, and shared blocks are not freed.
 	isShortage := d.where != ""
-	if !isShortage {
-		dropped, err = s.expire(ctx, "budget", op)
-		d.left -= min(d.left, dropped.GetBytes())
-	} else {
+	if isShortage {
 		dropped, err = s.expire(ctx, "space", op)
 		d.left -= min(d.left, d.measure(dropped.GetObjects(), dropped.GetFreedBytes()))
+	} else {
+		dropped, err = s.expire(ctx, "budget", op)
+		d.left -= min(d.left, dropped.GetBytes())
 	}
+	// Whatever the response reports as dropped is counted, even if it comes with an error.
 	d.freed += dropped.GetFreedBytes()
 	s.ledgerOf(b).evicted += dropped.GetFreedBytes()
 	// The status warns of the shortage only if versions were dropped that may still have been in the undo window.

@@ -50,9 +50,12 @@ func (s *Service) deleteFork(ctx context.Context, b bucket) (bool, error) {
 	if errors.Is(err, ozerr.BucketNotEmpty) || errors.Is(err, ozerr.NoSuchUpload) { // a client was faster
 		return false, nil
 	}
+	if err != nil {
+		return false, err
+	}
 	deleted := func(r *ompb.DeleteResult) bool { return r.Error == nil }
 	madeProgress := req.GetAbortUpload() != nil || slices.ContainsFunc(resp.GetDeletes().GetResults(), deleted)
-	return madeProgress, err
+	return madeProgress, nil
 }
 
 // nextDeletion returns the next request needed to delete a fork: for its versions, then for its uploads, and last for
@@ -73,8 +76,9 @@ func nextDeletion(tx *table.Txn, b bucket) *ompb.Request {
 	if len(keys) > 0 {
 		return ompb.New(&ompb.DeleteKeys{Ref: ref, Keys: keys, Lifecycle: true})
 	}
-	for _, u := range state.Read(tx, ompb.New(&ompb.ListUploads{Ref: ref, Limit: 1})).GetUploads().GetUploads() {
-		return ompb.New(&ompb.AbortUpload{Ref: ref, Key: u.Key, UploadId: u.UploadId})
+	uploads := state.Read(tx, ompb.New(&ompb.ListUploads{Ref: ref, Limit: 1})).GetUploads().GetUploads()
+	if len(uploads) > 0 {
+		return ompb.New(&ompb.AbortUpload{Ref: ref, Key: uploads[0].Key, UploadId: uploads[0].UploadId})
 	}
 	return ompb.New(&ompb.DeleteBucket{Ref: ref})
 }

@@ -217,9 +217,9 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 // noteBuckets updates what depends on the list of buckets: the metrics, the cached total for PastBytes, and the size of
 // rounds. It also forgets the eviction progress (the ledger) of histories that are gone. buckets are sorted by id.
 func (s *Service) noteBuckets(buckets []bucket) {
-	bytes := uint64(s.metrics.setTotals(buckets, s.OwnBytes))
+	totalBytes := s.metrics.setTotals(buckets, s.OwnBytes)
 	if len(buckets) >= bucketsPerStep { // too many for PastBytes to add up at each call
-		s.pastBytes.Store(&bytes)
+		s.pastBytes.Store(new(uint64(totalBytes)))
 	} else {
 		s.pastBytes.Store(nil)
 	}

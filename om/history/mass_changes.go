@@ -87,10 +87,10 @@ func (s *Service) watch(ctx context.Context, a agenda) (more bool, err error) {
 	s.watched = all
 	s.massChanges.Store(&found)
 	for _, note := range notes {
-		if _, failed := s.node.Change(ctx, ompb.New(note)); failed != nil {
+		if _, saveErr := s.node.Change(ctx, ompb.New(note)); saveErr != nil {
 			// The next round tries again.
 			all[note.BucketId].unsaved = true
-			err = failed
+			err = saveErr
 		}
 	}
 	return more, err

@@ -29,7 +29,8 @@ func (s *Service) schedule(ctx context.Context, b bucket) error {
 	expired := slices.DeleteFunc(all, func(snapshot *ompb.SnapshotInfo) bool {
 		return snapshot.ExpiresNs == 0 || snapshot.ExpiresNs > s.clock.Now().Earliest.UnixNano()
 	})
-	return errors.Join(hourlyErr, dailyErr, s.deleteSnapshots(ctx, b, expired))
+	deleteErr := s.deleteSnapshots(ctx, b, expired)
+	return errors.Join(hourlyErr, dailyErr, deleteErr)
 }
 
 // rotate takes one scheduled snapshot unless it exists, such as "daily-20260131" for the kind "daily" and the period

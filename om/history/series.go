@@ -21,17 +21,17 @@ type series struct {
 // index of the removal, and added is the one at which the bucket got the object.
 func (s *series) add(r *ompb.Removal, added, index uint64) {
 	user := ompb.UserName(r.User)
-	a := s.latest[user]
-	if a == nil || r.TimeNs-a.LastNs > int64(seriesPause) {
-		a = &ompb.ChangeSet{User: user, FirstIndex: index, FirstNs: r.TimeNs}
-		s.latest[user] = a
-	} else if added >= a.FirstIndex { // the object was written during the series, and may be a temporary one
+	changes := s.latest[user]
+	if changes == nil || r.TimeNs-changes.LastNs > int64(seriesPause) {
+		changes = &ompb.ChangeSet{User: user, FirstIndex: index, FirstNs: r.TimeNs}
+		s.latest[user] = changes
+	} else if added >= changes.FirstIndex { // the object was written during the series, and may be a temporary one
 		return
 	}
-	a.LastIndex = max(a.LastIndex, index)
-	countRemoval(a, r)
-	if a.Objects() == leastMassChange/2 { // from this size on, the series can become a routine
-		s.large = append(s.large, a)
+	changes.LastIndex = max(changes.LastIndex, index)
+	countRemoval(changes, r)
+	if changes.Objects() == leastMassChange/2 { // from this size on, the series can become a routine
+		s.large = append(s.large, changes)
 	}
 }
 

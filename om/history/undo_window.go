@@ -78,8 +78,9 @@ func (s *Service) expirePointsInTime(ctx context.Context, before int64) error {
 		}
 		return tx.Err()
 	})
-	if err == nil {
-		_, err = s.node.Change(ctx, ompb.New(op))
+	if err != nil {
+		return err
 	}
+	_, err = s.node.Change(ctx, ompb.New(op))
 	return err
 }

@@ -42,7 +42,8 @@ var errChanged = errors.New("the bucket or its rules have changed")
 func (x *expirer) run(ctx context.Context) error {
 	err := x.expireVersions(ctx)
 	if err == nil || errors.Is(err, ozerr.DiskFull) { // aborts need no space
-		err = cmp.Or(x.abortUploads(ctx), err)
+		abortErr := x.abortUploads(ctx)
+		err = cmp.Or(abortErr, err)
 	}
 	if x.removed+x.aborted > 0 {
 		x.log.Info().Str("bucket", x.ref.Bucket).Int("versions", x.removed).Int("uploads", x.aborted).
@@ -89,13 +90,13 @@ func (x *expirer) forEachPage(ctx context.Context, find func(*table.Txn, time.Ti
 			more = find(tx, x.clock.Now().Earliest)
 			return tx.Err()
 		})
-		if err == nil {
-			err = change(ctx)
-		}
-		if err == nil {
-			err = x.pause(ctx, time.Since(begun))
-		}
 		if err != nil {
+			return err
+		}
+		if err := change(ctx); err != nil {
+			return err
+		}
+		if err := x.pause(ctx, time.Since(begun)); err != nil {
 			return err
 		}
 	}
@@ -111,8 +112,8 @@ func (x *expirer) expireVersions(ctx context.Context) error {
 
 // findVersions evaluates a page of versions, and changes list to the request for the next one.
 func (x *expirer) findVersions(tx *table.Txn, list *ompb.ListVersions, now time.Time) (more bool) {
-	prefix, some := expiration.VersionPrefix(x.config)
-	if !some {
+	prefix, affectsVersions := expiration.VersionPrefix(x.config)
+	if !affectsVersions {
 		return false
 	}
 	list.Prefix = prefix

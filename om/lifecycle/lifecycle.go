@@ -85,7 +85,7 @@ func (s *Service) Round(ctx context.Context, node *raftnode.Node) error {
 		return err
 	}
 	var buckets []*ompb.BucketInfo
-	err := node.View(func(tx *table.Txn) error {
+	scanErr := node.View(func(tx *table.Txn) error {
 		for _, b := range table.Buckets.Scan(tx, nil, nil) {
 			// Only buckets with a lifecycle document have rules.
 			if b.Documents[lifecycleDocument] != 0 {
@@ -94,14 +94,16 @@ func (s *Service) Round(ctx context.Context, node *raftnode.Node) error {
 		}
 		return tx.Err()
 	})
+	// Even after a failed scan, the buckets found so far are processed.
 	var errs []error
 	for _, b := range buckets {
 		if ctx.Err() != nil {
 			break
 		}
-		errs = append(errs, s.expirer(node, b).run(ctx))
+		err := s.expirer(node, b).run(ctx)
+		errs = append(errs, err)
 	}
-	return errors.Join(err, errors.Join(errs...))
+	return errors.Join(scanErr, errors.Join(errs...))
 }
 
 func (s *Service) expirer(node *raftnode.Node, b *ompb.BucketInfo) *expirer {

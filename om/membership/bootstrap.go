@@ -155,10 +155,10 @@ func (m *Member) askToJoin(leader string) error {
 	resp, err := m.ask(ctx, leader, ompb.New(&ompb.JoinGroup{
 		Id: own.ID, RaftAddress: own.RaftAddress, RpcAddress: own.RPCAddress,
 		FeatureLevel: m.supportedLevel(), ClusterId: m.identity().Cluster}))
-	if err == nil {
-		err = raftnode.NoteIdentity(m.cfg.Dir, identityOf(resp.GetGroup()))
-	}
 	if err != nil {
+		return err
+	}
+	if err := raftnode.NoteIdentity(m.cfg.Dir, identityOf(resp.GetGroup())); err != nil {
 		return err
 	}
 	m.log.Warn().Str("leader", leader).
@@ -187,12 +187,13 @@ func (m *Member) askPeers(ctx context.Context) map[string]peerResponse {
 		wg.Go(func() {
 			info, err := m.askGroup(ctx, id)
 			switch {
-			case err == nil && info == nil:
+			case err != nil: // recorded below
+			case info == nil:
 				err = errors.New("it answers without a group")
-			case err == nil && info.Id != id:
+			case info.Id != id:
 				err = fmt.Errorf("%s answers at its address", info.Id)
-			case err == nil:
-				m.Clocks.peer(info)
+			default:
+				m.Clocks.peer(info) // notes the time that the peer reports
 			}
 			mu.Lock()
 			defer mu.Unlock()

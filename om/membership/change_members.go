@@ -283,10 +283,11 @@ func (m *Member) askForPromotion() error {
 	}
 	_, err = m.ask(ctx, g.Leader, ompb.New(&ompb.ChangeGroup{
 		Action: ompb.ChangeGroup_PROMOTE, Id: m.cfg.ID, Applied: g.Applied, ClusterId: m.identity().Cluster}))
-	if err == nil {
-		m.log.Info().Uint64("applied", g.Applied).Msg("caught up: this metadata server is a voter")
+	if err != nil {
+		return err
 	}
-	return err
+	m.log.Info().Uint64("applied", g.Applied).Msg("caught up: this metadata server is a voter")
+	return nil
 }
 
 // RoleName returns the name of a raft member's role.

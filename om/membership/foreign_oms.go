@@ -117,7 +117,7 @@ func (m *Member) meetPeers() (led bool, err error) {
 }
 
 // checkNotOutnumbered returns an error if more of the configured oms belong to another cluster than to the one of this
-// om. Between two recoveries of one cluster the number of oms decides nothing, because the datanodes do.
+// om. Oms from another recovery of the same cluster are not counted: the datanodes decide between recoveries.
 func (m *Member) checkNotOutnumbered(responses map[string]peerResponse) error {
 	identity := m.identity()
 	own := 1                         // oms of this om's cluster, including itself

@@ -124,7 +124,8 @@ func (m *Member) learnProgress() {
 			}
 		}
 		// An om that has used a newer directory since must not vote with this one, until this one has caught up.
-		m.progress.replaced.Store(wasReplaced(m.cfg.ID, m.joined(), records) && m.node.CaughtUp() != nil)
+		isReplacedAndBehind := wasReplaced(m.cfg.ID, m.joined(), records) && m.node.CaughtUp() != nil
+		m.progress.replaced.Store(isReplacedAndBehind)
 		// The directory has now been compared with a peer's record, or there is no other voter that could have one.
 		if len(records) > 0 || m.Voters() == 1 {
 			m.progress.unchecked.Store(false)

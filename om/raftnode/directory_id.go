@@ -57,8 +57,8 @@ func lockDir(dir string) (*dirlock.Lock, error) {
 	return dirlock.Acquire(dir)
 }
 
-// claim records id in the directory. It fails if that belongs to another node: votes and
-// acknowledgements of one node must not come from the state of another.
+// claim records that dir belongs to the node id. It fails if dir belongs to another node, because a node must
+// not vote or acknowledge entries with another node's state.
 func claim(dir, id string) error {
 	stored, err := readID(dir)
 	switch {

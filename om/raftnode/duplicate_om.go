@@ -11,7 +11,11 @@ import (
 // contact the original group at those addresses, and take the place of the node that it was cloned from.
 func (n *Node) Twin() (address string) {
 	var members raft.Configuration
-	if n.fsm.view(func(tx *table.Txn) error { members, _ = configuration(tx); return nil }) != nil {
+	err := n.fsm.view(func(tx *table.Txn) error {
+		members, _ = configuration(tx)
+		return nil
+	})
+	if err != nil {
 		return "" // the node is closed
 	}
 	inner, ok := n.trans.Transport.(raft.WithPreVote)
@@ -28,7 +32,8 @@ func (n *Node) Twin() (address string) {
 		// it has no effect on the receiver.
 		var resp raft.RequestPreVoteResponse
 		req := &raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
-		if inner.RequestPreVote(s.ID, s.Address, req, &resp) != nil || string(resp.ID) != n.cfg.ID {
+		err := inner.RequestPreVote(s.ID, s.Address, req, &resp)
+		if err != nil || string(resp.ID) != n.cfg.ID {
 			continue
 		}
 		// The logged address may only be another name of this node, which then sends its own address.

@@ -125,7 +125,8 @@ func (n *Node) reconfigure(ctx context.Context, change func(raft.Configuration, 
 	if err := f.Error(); err != nil {
 		return n.groupError(err)
 	}
-	return n.groupError(change(f.Configuration(), f.Index()))
+	err := change(f.Configuration(), f.Index())
+	return n.groupError(err)
 }
 
 func (n *Node) groupError(err error) error {

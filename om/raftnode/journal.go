@@ -105,7 +105,9 @@ func (n *Node) openJournal() (stored storedState, err error) {
 	if err != nil {
 		return stored, err
 	}
-	if err := errors.Join(n.checkNotRefused(), n.openOrRebuildTable(base)); err != nil {
+	refusedErr := n.checkNotRefused()
+	tableErr := n.openOrRebuildTable(base)
+	if err := errors.Join(refusedErr, tableErr); err != nil {
 		return stored, err
 	}
 	if newest := n.fsm.db.Newest(); newest > last {
@@ -140,7 +142,9 @@ func (n *Node) beginMemoryLog(last, term uint64) (stored storedState, err error)
 	}
 	first := &raft.Log{Index: last + 1, Term: term, Type: raft.LogConfiguration}
 	first.Data = raft.EncodeConfiguration(members)
-	if err := cmp.Or(n.logs.votes.SetUint64([]byte(currentTermKey), term), n.logs.StoreLog(first)); err != nil {
+	termErr := n.logs.votes.SetUint64([]byte(currentTermKey), term)
+	logErr := n.logs.StoreLog(first)
+	if err := cmp.Or(termErr, logErr); err != nil {
 		return stored, err
 	}
 	return n.readState()
@@ -151,8 +155,11 @@ func (n *Node) beginMemoryLog(last, term uint64) (stored storedState, err error)
 func (n *Node) openOrRebuildTable(base uint64) (err error) {
 	dir := filepath.Join(n.cfg.Dir, "table")
 	opts := n.cfg.tableOptions()
-	if n.fsm, err = openFSM(dir, opts, n.cfg.Release); err != nil || n.fsm.applied.get() >= base {
+	if n.fsm, err = openFSM(dir, opts, n.cfg.Release); err != nil {
 		return err
+	}
+	if n.fsm.applied.get() >= base {
+		return nil
 	}
 	err = n.fsm.close()
 	n.fsm = nil

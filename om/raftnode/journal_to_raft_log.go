@@ -46,7 +46,9 @@ func MoveToRaftLog(journal Journal, oldDir, newDir string, budget memory.Budget)
 	if err := os.Rename(filepath.Join(oldDir, "table"), filepath.Join(newDir, "table")); err != nil {
 		return err
 	}
-	return cmp.Or(atomicfile.Sync(oldDir), NoteIdentity(newDir, identity))
+	syncErr := atomicfile.Sync(oldDir)
+	noteErr := NoteIdentity(newDir, identity)
+	return cmp.Or(syncErr, noteErr)
 }
 
 // DiscardState deletes the state in the directory of a stopped node, and keeps other files, such as keys.

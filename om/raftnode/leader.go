@@ -65,7 +65,8 @@ func (n *Node) beginTerm() {
 	for n.raft.State() == raft.Leader && n.ctx.Err() == nil {
 		term := n.raft.CurrentTerm()
 		emptyEntry := newEntry(n.fsm.level.Load(), 0, 0)
-		err := n.awaitUnlessClosed(n.raft.Apply(emptyEntry, enqueueTimeout))
+		future := n.raft.Apply(emptyEntry, enqueueTimeout)
+		err := n.awaitUnlessClosed(future)
 		if n.ctx.Err() != nil {
 			return
 		}

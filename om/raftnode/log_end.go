@@ -51,8 +51,11 @@ func checkNotTruncated(path string, size uint32) (short bool, err error) {
 		return false, err
 	}
 	content, err := os.ReadFile(path)
-	if err != nil || len(bytes.TrimLeft(content, "\x00")) == 0 { // the allocation was interrupted
+	if err != nil {
 		return true, err
+	}
+	if len(bytes.TrimLeft(content, "\x00")) == 0 { // only zeros: the allocation was interrupted
+		return true, nil
 	}
 	// Follow the frames. If they reach the end of the file, further ones may have been cut off.
 	for at := segmentHeader; at+frameHeader <= len(content); {
@@ -107,12 +110,12 @@ func checkNoLaterWrite(path string, base uint64, tail *segment.Writer) error {
 // readBeyondEnd returns the bytes that follow the last entry of a segment. Earlier bytes must not be searched for
 // frames, because clients choose the content of entries.
 func readBeyondEnd(path string, tail *segment.Writer) ([]byte, error) {
-	var offset uint32
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
+	var offset uint32 // where the last entry begins
 	if last := tail.LastIndex(); last > 0 {
 		if offset, err = tail.OffsetForFrame(last); err != nil {
 			return nil, fmt.Errorf("%w: %s ends at the deleted entry %d", ErrCorruptLog, path, last)

@@ -72,9 +72,12 @@ func (f *followers) answering() map[raft.ServerID]uint64 {
 // an exported snapshot is too old.
 func (n *Node) trimLog() error {
 	stored, err := n.readState()
-	trailing := max(1, n.cfg.TrailingLogs)
-	if err != nil || stored.last <= trailing {
+	if err != nil {
 		return err
+	}
+	trailing := max(1, n.cfg.TrailingLogs)
+	if stored.last <= trailing {
+		return nil
 	}
 	firstKept := min(stored.checkpoint, stored.last-trailing) + 1
 	// With a Journal, the log is in memory, and nobody reads it.
@@ -108,6 +111,9 @@ func (n *Node) firstIndexToKeep() (uint64, error) {
 		tableBytes = db.Size()
 		return nil
 	})
+	if err := errors.Join(listErr, spaceErr, tableErr); err != nil {
+		return 0, err
+	}
 	for _, f := range files { // the space that would be free without the log
 		free += f.bytes
 	}
@@ -118,7 +124,7 @@ func (n *Node) firstIndexToKeep() (uint64, error) {
 	for _, followerEnd := range n.trans.followers.answering() {
 		keepFrom = min(keepFrom, max(followerEnd, oldestAllowed)) // raft needs the term of that last entry
 	}
-	return keepFrom, errors.Join(listErr, spaceErr, tableErr)
+	return keepFrom, nil
 }
 
 // logFile is a segment of raft-wal.

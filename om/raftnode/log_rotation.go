@@ -70,14 +70,14 @@ func checkNoLaterSegment(dir string, meta types.MetaStore) error {
 	if len(state.Segments) > 0 {
 		tail = state.Segments[len(state.Segments)-1]
 	}
-	baseIndexes, err := segment.NewFiler(dir, fs.New()).List()
+	baseIndexes, listErr := segment.NewFiler(dir, fs.New()).List() // damage takes precedence over this error
 	for id, base := range baseIndexes {
 		isOtherTail := id == tail.ID && base != tail.BaseIndex
 		if id > tail.ID || isOtherTail {
 			return fmt.Errorf("%w: %s does not list the segment with entry %d", ErrDamaged, metadb.FileName, base)
 		}
 	}
-	return err
+	return listErr
 }
 
 // readSeal returns info completed with the seal in the segment's file, which it syncs. It returns nil if the file has
@@ -100,9 +100,9 @@ func readSeal(dir string, info types.SegmentInfo, tail types.SegmentWriter) (*ty
 	defer indexed.Close()
 	// The seal is intact if it leads to the same entries as the scan of the file, which tail has made.
 	for i := info.MinIndex; i <= info.MaxIndex; i++ {
-		want, err1 := tail.GetLog(i)
-		got, err2 := indexed.GetLog(i)
-		areBothRead := err1 == nil && err2 == nil
+		want, tailErr := tail.GetLog(i)
+		got, indexErr := indexed.GetLog(i)
+		areBothRead := tailErr == nil && indexErr == nil
 		if !areBothRead || !bytes.Equal(got.Bs, want.Bs) {
 			return nil, nil
 		}

@@ -224,7 +224,8 @@ func (s *logStore) read(index uint64, l *raft.Log) error {
 	err := recoverFaults(func() error { return s.wal.GetLog(index, l) }) // raft-wal panics on some garbage
 	switch {
 	case err == nil:
-		if cutChecksum(l) && l.Index == index {
+		isIntact := cutChecksum(l)
+		if isIntact && l.Index == index {
 			return nil
 		}
 		return fmt.Errorf("%w: index %d", ErrCorruptLog, index)

@@ -173,8 +173,12 @@ func (n *Node) begin() (err error) {
 func (n *Node) meetPeers(stored storedState) error {
 	// Either the table or the identity file may lack the identity, so each is completed from the other.
 	n.loadIdentity()
-	if err := errors.Join(n.saveIdentity(), n.checkNotRefused()); err != nil || n.cfg.MeetPeers == nil {
+	saveErr := n.saveIdentity()
+	if err := errors.Join(saveErr, n.checkNotRefused()); err != nil {
 		return err
+	}
+	if n.cfg.MeetPeers == nil {
+		return nil
 	}
 	hasLeader, err := n.cfg.MeetPeers()
 	if err != nil {
@@ -244,7 +248,11 @@ func (n *Node) tryOpenStores() (stored storedState, err error) {
 	if err := n.snaps.check(n.fsm.applied.get(), n.fsm.db.Newest()); err != nil {
 		return stored, markAsDamage(err)
 	}
-	if err := recoverFaults(func() (err error) { stored, err = n.readStateWithLastTerm(); return err }); err != nil {
+	err = recoverFaults(func() (err error) {
+		stored, err = n.readStateWithLastTerm()
+		return err
+	})
+	if err != nil {
 		return stored, markAsDamage(err)
 	}
 	return stored, stored.checkComplete()
@@ -315,12 +323,14 @@ func (n *Node) Close() error {
 	case <-time.After(drainLimit):
 	}
 	// raft waits for its calls to peers. Closing the connections ends those to a frozen peer.
-	ended := n.raft.Shutdown()
-	errs := []error{n.trans.Close(), ended.Error()}
+	shutdown := n.raft.Shutdown()
+	transportErr := n.trans.Close()
+	raftErr := shutdown.Error() // waits until raft has stopped
 	n.trans.heartbeats.close()
 	<-drained
 	n.wg.Wait()
-	return errors.Join(append(errs, n.closeStores())...)
+	storesErr := n.closeStores()
+	return errors.Join(transportErr, raftErr, storesErr)
 }
 
 // closeStores closes what open has opened, in reverse order, also after a failed open.

@@ -46,10 +46,12 @@ func Inspect(dir string) (p Position, err error) {
 		if stored.last <= stored.applied { // the log has nothing newer, so the time from the table stands
 			return nil
 		}
-		var l raft.Log
-		err = n.logs.GetLog(stored.last, &l)
-		p.Time = l.AppendedAt
-		return err
+		var lastEntry raft.Log
+		if err := n.logs.GetLog(stored.last, &lastEntry); err != nil {
+			return err
+		}
+		p.Time = lastEntry.AppendedAt
+		return nil
 	})
 	return p, err
 }
@@ -62,10 +64,16 @@ func (n *Node) lastMembers(stored storedState) (voters []string, removed bool, e
 		members, _ = configuration(tx)
 		return nil
 	})
+	if err != nil {
+		return nil, false, err
+	}
 	// The entries that the table lacks may have a newer membership.
-	for i := max(stored.applied+1, stored.first); i <= stored.last && err == nil; i++ {
+	for i := max(stored.applied+1, stored.first); i <= stored.last; i++ {
 		var l raft.Log
-		if err = n.logs.GetLog(i, &l); err == nil && l.Type == raft.LogConfiguration {
+		if err := n.logs.GetLog(i, &l); err != nil {
+			return nil, false, err
+		}
+		if l.Type == raft.LogConfiguration {
 			members = raft.DecodeConfiguration(l.Data)
 		}
 	}
@@ -76,7 +84,7 @@ func (n *Node) lastMembers(stored storedState) (voters []string, removed bool, e
 	}
 	isSelf := func(s raft.Server) bool { return string(s.ID) == n.cfg.ID }
 	removed = len(members.Servers) > 0 && !slices.ContainsFunc(members.Servers, isSelf)
-	return voters, removed, err
+	return voters, removed, nil
 }
 
 // Recover makes the stopped node in dir the only member of its group. All entries in its log become
@@ -171,11 +179,12 @@ func (n *Node) appendRecoveryEntries(stored storedState, now time.Time) error {
 	}
 	entropy := make([]byte, entropyBytes)
 	_, _ = rand.Read(entropy) // never fails, see crypto/rand
+	members := raft.EncodeConfiguration(onlyMember(n.cfg.ID))
+	resume := newEntry(n.fsm.level.Load(), 1, len(req))
+	resume = appendRequest(resume, req, stamp{time: now.UnixNano()}, entropy)
 	return n.logs.StoreLogs([]*raft.Log{
-		{Index: last + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(onlyMember(n.cfg.ID)),
-			AppendedAt: now},
-		{Index: last + 2, Term: term, Type: raft.LogCommand, AppendedAt: now,
-			Data: appendRequest(newEntry(n.fsm.level.Load(), 1, len(req)), req, stamp{time: now.UnixNano()}, entropy)},
+		{Index: last + 1, Term: term, Type: raft.LogConfiguration, AppendedAt: now, Data: members},
+		{Index: last + 2, Term: term, Type: raft.LogCommand, AppendedAt: now, Data: resume},
 	})
 }
 

@@ -56,12 +56,13 @@ func Restore(dir, id string, stream io.Reader, now time.Time, edits ...func(*tab
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(building)) }()
-	index, term, err := Unpack(filepath.Join(building, "table"), stream)
+	tableDir := filepath.Join(building, "table")
+	index, term, err := Unpack(tableDir, stream)
 	if err != nil {
 		return err
 	}
 	for _, edit := range edits {
-		if index, err = editTables(filepath.Join(building, "table"), index, term, edit); err != nil {
+		if index, err = editTables(tableDir, index, term, edit); err != nil {
 			return err
 		}
 	}
@@ -71,8 +72,8 @@ func Restore(dir, id string, stream io.Reader, now time.Time, edits ...func(*tab
 	if err := Recover(building, now); err != nil {
 		return err
 	}
-	// The table comes last: without it, the other parts count as damaged and never as the
-	// state of a new om.
+	// The table is moved last. After a crash before that, the other parts count as damaged, and are never taken for
+	// the state of a new om.
 	for _, part := range []string{idFile, identityFile, originFile, "snapshot", "log", "table"} {
 		if err := os.Rename(filepath.Join(building, part), filepath.Join(dir, part)); err != nil {
 			return err
@@ -91,17 +92,19 @@ func editTables(dir string, index, term uint64, edit func(*table.Txn) error) (ui
 	if err != nil {
 		return 0, err
 	}
-	for again := true; again && err == nil; {
+	for {
 		tx := db.Update()
-		err = edit(tx)
-		again = errors.Is(err, ErrEditAgain)
+		err := edit(tx)
+		again := errors.Is(err, ErrEditAgain)
 		if again || err == nil {
 			index++
 			err = tx.Commit(index, term)
 		}
 		tx.Discard()
+		if err != nil || !again {
+			return index, errors.Join(err, db.Close())
+		}
 	}
-	return index, errors.Join(err, db.Close())
 }
 
 // createRaftFiles writes the other files for an imported table: checkpoint, term and id. The log continues after index.

@@ -47,10 +47,10 @@ func (n *Node) checkJournalDecodes(after, last uint64) error {
 				continue
 			}
 			level, bodies, err := splitEntry(n.cfg.Release, l.Data)
-			if err == nil {
-				_, err = decodeRequests(n.cfg.Release, level, bodies)
-			}
 			if err != nil {
+				return err
+			}
+			if _, err := decodeRequests(n.cfg.Release, level, bodies); err != nil {
 				return err
 			}
 		}

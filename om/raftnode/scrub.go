@@ -32,11 +32,13 @@ func (n *Node) scrubLoop() {
 		unverified = db.Unverified()
 		return nil
 	})
-	if unverified && n.isFatal(n.scrub(shortRestFactor)) {
-		return
+	if unverified {
+		if err := n.scrub(shortRestFactor); n.isFatal(err) {
+			return
+		}
 	}
 	for ticks.Sleep(n.ctx, n.cfg.ScrubPeriod) {
-		if n.isFatal(n.scrub(longRestFactor)) {
+		if err := n.scrub(longRestFactor); n.isFatal(err) {
 			return
 		}
 	}
@@ -136,17 +138,7 @@ func (n *Node) scrub(restFactor time.Duration) (err error) {
 		}
 		return n.ctx.Err() == nil
 	}
-	var files []uint64
-	err = n.fsm.use(func(db *table.DB) error {
-		files = db.Files()
-		return nil
-	})
-	for _, file := range files {
-		if err != nil || !throttle() {
-			break
-		}
-		err = n.fsm.use(func(db *table.DB) error { return db.Verify(file) })
-	}
+	err = n.verifyTableFiles(throttle)
 	if err == nil {
 		n.evictLog()
 		err = n.logs.verify(throttle)
@@ -157,6 +149,27 @@ func (n *Node) scrub(restFactor time.Duration) (err error) {
 	}
 	n.reportScrubError(err)
 	return err
+}
+
+// verifyTableFiles verifies the files of the table one by one, until one fails or throttle returns false.
+func (n *Node) verifyTableFiles(throttle func() (goOn bool)) error {
+	var files []uint64
+	err := n.fsm.use(func(db *table.DB) error {
+		files = db.Files()
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, file := range files {
+		if !throttle() {
+			return nil
+		}
+		if err := n.fsm.use(func(db *table.DB) error { return db.Verify(file) }); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // reportScrubError ends the process after fatal damage, and logs other errors. err may be nil.

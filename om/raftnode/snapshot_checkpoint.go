@@ -33,23 +33,23 @@ func (n *Node) checkpointLoop() {
 	var retryAt time.Time
 	retries := ticks.Backoff{First: checkpointTick, Longest: longestCheckpointRetry}
 	for range ticks.Every(n.ctx, checkpointTick) {
-		now := n.activity()
+		current := n.activity()
 		// The spool is the last export for a follower, which is kept for a while in case the transfer is repeated.
-		if now.at.After(dropSpoolAt) {
-			dropSpoolAt = now.at.Add(spoolKept)
+		if current.at.After(dropSpoolAt) {
+			dropSpoolAt = current.at.Add(spoolKept)
 			if err := n.snaps.dropSpool(); err != nil {
 				n.log.Warn().Err(err).Msg("drop snapshot spool")
 			}
 		}
-		if err := n.logs.recordReached(now.applied); err != nil {
+		if err := n.logs.recordReached(current.applied); err != nil {
 			n.log.Warn().Err(err).Msg("could not record the end of the raft log, will retry")
 		}
-		if now.at.Before(retryAt) || !n.isCheckpointDue(atCheckpoint, now) {
+		if current.at.Before(retryAt) || !n.isCheckpointDue(atCheckpoint, current) {
 			continue
 		}
 		switch err := n.Checkpoint(); {
 		case err == nil:
-			atCheckpoint = now
+			atCheckpoint = current
 			retries.Reset()
 			ballast.Keep(n.cfg.Dir) // sets space aside again for a time when the disk is full
 		case n.cfg.Journal != nil && n.fsm.db.Failed():
@@ -57,7 +57,7 @@ func (n *Node) checkpointLoop() {
 			return
 		default:
 			n.log.Warn().Err(err).Msg("could not write a checkpoint, will retry")
-			retryAt = now.at.Add(retries.Next())
+			retryAt = current.at.Add(retries.Next())
 		}
 	}
 }

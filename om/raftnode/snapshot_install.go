@@ -90,8 +90,9 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	}
 	failpoint.Hit("om/restore-after-checkpoint")
 	f.snaps.adoptTerms(index, term)
-	defer f.advanced() // writes the identity of the new table to its file, once the next line has loaded it
-	return f.loadFromTable()
+	err = f.loadFromTable()
+	f.advanced() // writes the identity of the new table to its file
+	return err
 }
 
 // swap replaces the table. It panics on failure, because no table is left to continue with.

@@ -101,8 +101,10 @@ func (s *snapshots) export() (*snapshotFile, error) {
 		}
 		return tx.Export(buf)
 	})
-	if err := errors.Join(err, buf.Flush()); err != nil {
-		return nil, errors.Join(err, os.Remove(path))
+	flushErr := buf.Flush()
+	if err := errors.Join(err, flushErr); err != nil {
+		removeErr := os.Remove(path)
+		return nil, errors.Join(err, removeErr)
 	}
 	info, err := file.Stat()
 	if err != nil {

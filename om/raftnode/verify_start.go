@@ -115,6 +115,7 @@ func endOfSegment(dir string, info types.SegmentInfo) (uint64, error) {
 		}
 		return info.MaxIndex, sealed.Close()
 	}
+	// A short file is accepted here, unless frames may have been cut off.
 	if _, err := checkNotTruncated(filepath.Join(dir, segment.FileName(info)), info.SizeLimit); err != nil {
 		return 0, err
 	}

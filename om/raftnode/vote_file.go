@@ -71,7 +71,7 @@ func openVotes(dir string) (*votes, error) {
 	if err := atomicfile.Sync(dir); err != nil { // a killed process may not have synced the file's name
 		return nil, err
 	}
-	now, err := readVotes(path)
+	stored, err := readVotes(path)
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +83,7 @@ func openVotes(dir string) (*votes, error) {
 	if err := file.Sync(); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
-	return &votes{file: file, path: path, now: now}, nil
+	return &votes{file: file, path: path, now: stored}, nil
 }
 
 // replaceVotes writes both copies to a new file, and so to other sectors. The old file stays
@@ -201,9 +201,12 @@ func (v *votes) scrub() (repaired bool, err error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	want, err := v.now.encode()
-	stored, _ := uncached.ReadFile(v.path)                            // a missing or unreadable file differs too
-	if err != nil || bytes.HasPrefix(stored, append(want, want...)) { // the file holds the vote twice
+	stored, _ := uncached.ReadFile(v.path) // a missing or unreadable file differs too
+	if err != nil {
 		return false, err
+	}
+	if bytes.HasPrefix(stored, append(want, want...)) { // the file holds the vote twice
+		return false, nil
 	}
 	// The open file may have been deleted or replaced, so write a new file and open that. If opening
 	// fails, no further vote is stored or sent.

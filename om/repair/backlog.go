@@ -276,7 +276,8 @@ func (m *Manager) UntilRebuild(unreachable map[string]bool) map[string]time.Dura
 		}
 		n := m.view.Status(id)
 		// A failed probe alone is not enough: a datanode that still sends heartbeats never counts as dead.
-		missesHeartbeats := m.now().Sub(n.Seen) > m.cfg.StaleAfter/6
+		toleratedSilence := m.cfg.StaleAfter / 6 // 2.5 s by default
+		missesHeartbeats := m.now().Sub(n.Seen) > toleratedSilence
 		hasJustFailed := unreachable[id] && missesHeartbeats
 		if n.Health != fleet.Healthy || hasJustFailed {
 			silent[id] = m.view.UntilDead(id)

@@ -49,7 +49,8 @@ func (s *survey) assessChanged(withOffers bool) (*assessment, error) {
 	defer s.assessing.Unlock()
 	cache := s.resultCache
 	s.resultCache = nil // after an error, the next round assesses everything
-	changed, index, err := s.outdatedResults(cache, s.view.TakeTouched())
+	touched := s.view.TakeTouched()
+	changed, index, err := s.outdatedResults(cache, touched)
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +66,8 @@ func (s *survey) assessChanged(withOffers bool) (*assessment, error) {
 		a.merge(cache.sum) // the counts of the containers that are still clean
 		add := s.assessor(a, cache, false)
 		for _, id := range slices.Sorted(maps.Keys(changed)) {
-			err = cmp.Or(err, s.loadContainer(id, add))
+			loadErr := s.loadContainer(id, add)
+			err = cmp.Or(err, loadErr)
 		}
 	}
 	if err != nil {
@@ -201,18 +203,18 @@ func (cache *resultCache) invalidate(s *survey, changed map[uint64]bool) (unread
 	return unread
 }
 
-// note records a container that was just assessed. If it needs nothing, it is clean: its result and its contribution sh
+// note records a container that was just assessed. If it needs nothing, it is clean: its result and its contribution
 // to the counts are cached. Otherwise it is dirty, and the next round assesses it again.
-func (cache *resultCache) note(s *survey, c *evaluation.Container, v evaluation.Verdict, sh *share) {
+func (cache *resultCache) note(s *survey, c *evaluation.Container, v evaluation.Verdict, contribution *share) {
 	id := c.Info.Id
 	if s.uncacheable || !needsNothing(c, v) {
 		cache.dirty[id] = true
 		return
 	}
 	need, wanted := neededAndWanted(c)
-	cache.clean[id] = cachedResult{until: s.expiry(c.Info), share: sh, agreed: membersAreComplete(c),
+	cache.clean[id] = cachedResult{until: s.expiry(c.Info), share: contribution, agreed: membersAreComplete(c),
 		need: need, wanted: wanted}
-	cache.sum.count(sh, 1)
+	cache.sum.count(contribution, 1)
 	if c.Info.Encoding != nil {
 		// The result holds only while the best possible placement of this scheme stays the same.
 		cache.exposures[c.Scheme()] = c.LeastExposure

@@ -233,12 +233,12 @@ func (m *Manager) setShards(ctx context.Context, container uint64, e *commonpb.E
 // setReplicas changes the replica set in the metadata, and calls replicasChanged.
 func (m *Manager) setReplicas(ctx context.Context, container uint64, add, remove []string) error {
 	_, err := m.propose(ctx, ompb.New(&ompb.SetContainerReplicas{Container: container, Add: add, Remove: remove}))
-	if err != nil && !errors.Is(err, ozerr.InvalidRequest) {
-		return err
-	}
-	if err != nil { // the state machine has refused the change, so the next round plans anew
+	if errors.Is(err, ozerr.InvalidRequest) { // the state machine has refused the change, so the next round plans anew
 		m.log.Warn().Err(err).Uint64("container", container).Msg("could not change the replica set")
 		return nil
+	}
+	if err != nil {
+		return err
 	}
 	m.log.Info().Uint64("container", container).Strs("added", add).Strs("removed", remove).Msg("replica set changed")
 	m.replicasChanged(container, add, remove)

@@ -83,15 +83,16 @@ func (m *Manager) advanceNodeStates(ctx context.Context, s *survey, a *assessmen
 // since n was read.
 func (m *Manager) AdvanceNode(ctx context.Context, n *ompb.NodeInfo, next ompb.NodeState) error {
 	return m.nodes.ChangeStates(func() error {
-		if now := m.nodes.Get(n.Node.Id); now.State() != n.State() || now.GetUntilNs() != n.UntilNs {
+		current := m.nodes.Get(n.Node.Id)
+		if current.State() != n.State() || current.GetUntilNs() != n.UntilNs {
 			return nil
 		}
 		op := &ompb.SetNodeState{Node: n.Node.Id, OpState: string(next), UntilNs: n.UntilNs}
-		_, err := m.propose(ctx, ompb.New(op))
-		if err == nil {
-			m.nodes.SetState(n.Node.Id, next, n.UntilNs)
+		if _, err := m.propose(ctx, ompb.New(op)); err != nil {
+			return err
 		}
-		return err
+		m.nodes.SetState(n.Node.Id, next, n.UntilNs)
+		return nil
 	})
 }
 

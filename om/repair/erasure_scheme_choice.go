@@ -61,7 +61,8 @@ func (s *survey) surveySchemes(permanent []fleet.Candidate) {
 	s.choices = s.wishes.choices()
 	s.resolved = map[choice]wish{}
 	for _, c := range s.choices {
-		s.common = s.resolve(c) // fills s.resolved; any wish will do, since common is used only if all are alike
+		w := s.resolve(c) // also adds w to s.resolved
+		s.common = w      // any wish will do, since common is used only if all are alike
 	}
 	for _, w := range s.resolved {
 		s.schemesDiffer = s.schemesDiffer || !w.hasSameEffect(s.common)

@@ -114,8 +114,8 @@ func (s *survey) isGoneForGood(c *evaluation.Container, v evaluation.Verdict) bo
 	return !s.view.IsHeld(c.Info.Id) && len(s.possibleHolders(c.Info, s)) == 0
 }
 
-// forgetContainers removes containers from memory and from the metadata. Nothing must be left of them: they are empty
-// and fenced, and no datanode holds them or can bring them back.
+// forgetContainers removes containers from memory and from the metadata. They must be empty and fenced, and no
+// datanode may hold them or be able to bring them back.
 func (m *Manager) forgetContainers(ctx context.Context, containers []uint64) error {
 	if len(containers) == 0 || m.stopped.Load() {
 		return nil
@@ -125,8 +125,8 @@ func (m *Manager) forgetContainers(ctx context.Context, containers []uint64) err
 		m.missing.forget(id)
 		m.wishes.forget(id)
 	}
-	over := setOf(containers)
-	m.running.forget(func(p heldKey) bool { return over[p.container] })
+	isForgotten := setOf(containers)
+	m.running.forget(func(key heldKey) bool { return isForgotten[key.container] })
 	for some := range slices.Chunk(containers, maxForgotten) {
 		if _, err := m.propose(ctx, ompb.New(&ompb.ForgetContainers{Containers: some})); err != nil {
 			return err

@@ -36,9 +36,10 @@ func (m *Manager) FetchMissing(backup *commonpb.Node, sought *Sought) error {
 	} else if version == sought.version && lostContainers == sought.containers {
 		return nil // nothing was lost since the last call
 	}
-	missing, err := m.findMissing()
+	missing, err := m.findMissing() // after an error, missing has the blocks that were found so far
 	for id, blocks := range missing {
-		if sought.add(id, blocks) {
+		hasNewBlocks := sought.add(id, blocks)
+		if hasNewBlocks {
 			m.damage.begin([]uint64{id}, urgentCheck, backup)
 		}
 	}

@@ -203,7 +203,7 @@ func (s *survey) replica(container uint64, node string, member bool) evaluation.
 // describeCopy describes a replica or a shard, from its report and the results of its earlier orders. member says
 // whether the container's row names the node.
 func (s *survey) describeCopy(at heldKey, report *dnpb.ContainerReport, member bool) evaluation.Replica {
-	// compared says that an order has reconciled it with om's list of blocks. That is void if it is no longer reported.
+	// A copy counts as compared if an order has reconciled it with om's list of blocks, and its node still reports it.
 	failures, comparedContent, compared := s.running.history(at)
 	compared = compared && report != nil
 	return evaluation.Replica{

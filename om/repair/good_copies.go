@@ -49,9 +49,11 @@ func (m *Manager) Copies(fresh map[string]bool, leastAcks int) ([]safety.Group, 
 	}
 	if toLookUp == nil { // no cached result could be used
 		err = m.loadContainers(add)
+		return groups, err
 	}
 	for _, id := range slices.Sorted(maps.Keys(toLookUp)) {
-		err = cmp.Or(err, m.loadContainer(id, add))
+		loadErr := m.loadContainer(id, add)
+		err = cmp.Or(err, loadErr)
 	}
 	return groups, err
 }
@@ -95,8 +97,8 @@ func (n *copyCount) cachedCopies() (groups []safety.Group, toLookUp map[uint64]b
 	for id, r := range cache.clean {
 		// If a member of the replica set has not answered, the container would count as short of copies. A lookup may
 		// show that none of its blocks is in use any more, so that it does not count at all.
-		away := slices.ContainsFunc(r.nodes, func(id string) bool { return !n.fresh[id] })
-		isWorthLookup := away && len(toLookUp) < maxLookups
+		hasSilentMember := slices.ContainsFunc(r.nodes, func(node string) bool { return !n.fresh[node] })
+		isWorthLookup := hasSilentMember && len(toLookUp) < maxLookups
 		if !r.agreed || isWorthLookup {
 			toLookUp[id] = true
 		} else if !toLookUp[id] {

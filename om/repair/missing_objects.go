@@ -206,9 +206,6 @@ func (m *Manager) Checking() (checking, fetching bool, err error) {
 	checks := m.damage.pending()
 	m.running.addChecks(checks)
 	for id, check := range checks {
-		if fetching {
-			break // both results are true
-		}
 		// A check is urgent if a replica is known to lack blocks.
 		mayFindNewLoss := check.Urgent && !m.missing.has(id)
 		// Once checking is true, only a check that reads the backup is worth the lookup below.
@@ -222,11 +219,13 @@ func (m *Manager) Checking() (checking, fetching bool, err error) {
 		}
 		// A container that is Missing as a whole is a loss that the leader knows about already.
 		if known && evaluation.Evaluate(c).Health != evaluation.Missing {
+			if check.Backup != nil {
+				return true, true, nil
+			}
 			checking = true
-			fetching = check.Backup != nil
 		}
 	}
-	return checking, fetching, nil
+	return checking, false, nil
 }
 
 // possibleHolders returns the datanodes that may have an unreachable replica or shard of a container. Such a

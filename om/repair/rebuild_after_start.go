@@ -26,7 +26,7 @@ func (m *Manager) RebuildWaitsFor(node string) string {
 	if !compared {
 		return "this datanode is comparing its containers with the metadata"
 	}
-	reported := value.(time.Time) // when the datanode finished that comparison
+	comparedAt := value.(time.Time) // when the datanode finished that comparison
 	lastRound := m.lastAssessment.Load()
 	for _, n := range m.nodes.All() {
 		id := n.Node.Id
@@ -35,12 +35,12 @@ func (m *Manager) RebuildWaitsFor(node string) string {
 		if id == ompb.BackupNode || !isCountedOn {
 			continue
 		}
-		if m.view.Status(id).Seen.Before(reported) {
+		if m.view.Status(id).Seen.Before(comparedAt) {
 			return fmt.Sprintf("datanode %s (%s) has to report, or its data have to be rebuilt", n.Node.Host, id)
 		}
 	}
 	switch {
-	case !lastRound.LeaderReady || !lastRound.made.After(reported):
+	case !lastRound.LeaderReady || !lastRound.made.After(comparedAt):
 		return "the metadata server has not assessed the containers since this datanode started"
 	case lastRound.rebuildable > 0:
 		return english.Plural(lastRound.rebuildable, "container has", "containers have") +

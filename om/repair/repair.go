@@ -74,9 +74,8 @@ type Manager struct {
 // New returns a Manager for a new term of the leader. closeContainer begins to close an open
 // container. replicasChanged is called after each change of a replica set.
 func New(cfg Config, log zerolog.Logger, node *raftnode.Node, view *fleet.View, nodes *fleet.Registry,
-	orders *fleet.Orders,
-	closeContainer func(context.Context, uint64) error, replicasChanged func(container uint64, added,
-		removed []string)) *Manager {
+	orders *fleet.Orders, closeContainer func(context.Context, uint64) error,
+	replicasChanged func(container uint64, added, removed []string)) *Manager {
 	m := newManager(&cfg, log, view, nodes, orders, node.Change, nil)
 	m.node = node
 	m.closeContainer = closeContainer
@@ -143,7 +142,10 @@ func (m *Manager) Run(ctx context.Context, now time.Time, lag time.Duration) err
 func (m *Manager) round(ctx context.Context, now time.Time) error {
 	m.requested.Store(false)
 	m.running.expire(now)
-	errs := []error{m.saveMissing(ctx), m.SaveBadBlocks(ctx), m.admitFinishedCopies(ctx)}
+	var errs []error // of the steps whose failure does not end the round
+	errs = append(errs, m.saveMissing(ctx))
+	errs = append(errs, m.SaveBadBlocks(ctx))
+	errs = append(errs, m.admitFinishedCopies(ctx))
 	if err := m.wishes.readBuckets(m.catalog); err != nil {
 		return errors.Join(append(errs, err)...)
 	}
@@ -169,8 +171,11 @@ func (m *Manager) round(ctx context.Context, now time.Time) error {
 	if err != nil {
 		return errors.Join(append(errs, err)...)
 	}
-	errs = append(errs, s.carryOut(ctx, p, bal), m.fenceOld(ctx, a.toFence), m.forgetContainers(ctx, a.toForget),
-		s.eraseRetired(ctx, a.retired), m.advanceNodeStates(ctx, s, a))
+	errs = append(errs, s.carryOut(ctx, p, bal))
+	errs = append(errs, m.fenceOld(ctx, a.toFence))
+	errs = append(errs, m.forgetContainers(ctx, a.toForget))
+	errs = append(errs, s.eraseRetired(ctx, a.retired))
+	errs = append(errs, m.advanceNodeStates(ctx, s, a))
 	// A container whose buckets have changed may need another scheme, so the next round assesses it again.
 	changed, err := m.wishes.readBucketsOf(m.catalog, a.needBucketLookup, now, m.cfg.Interval)
 	m.assessing.Lock()

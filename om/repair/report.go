@@ -87,8 +87,8 @@ func (t *tally) merge(from *tally) {
 // add counts a container, and returns what it has contributed, so that a later round can subtract that again.
 func (t *tally) add(s *survey, c *evaluation.Container, v evaluation.Verdict) *share {
 	contribution := &share{state: c.Info.State, health: v.Health, follows: !c.Info.FixedScheme,
-		stored: t.addStored(s, c, v),
-		nodes:  make([]string, 0, len(c.Info.Nodes))}
+		nodes: make([]string, 0, len(c.Info.Nodes))}
+	contribution.stored = t.addStored(s, c, v)
 	contribution.needed = isNeededByObjects(c, v)
 	contribution.unhealthy = countUnhealthy(c)
 	for i, id := range c.Info.Nodes {
@@ -102,7 +102,7 @@ func (t *tally) add(s *survey, c *evaluation.Container, v evaluation.Verdict) *s
 	t.count(contribution, 1)
 	// An open container normally has no health.
 	if v.Health != "" && v.Health != evaluation.Healthy {
-		t.addSample(c, v, s.view)
+		t.addUnhealthy(c, v, s.view)
 	}
 	return contribution
 }
@@ -139,8 +139,8 @@ func isAbandoned(c *evaluation.Container) bool {
 	return closesWithoutObjects && !slices.ContainsFunc(c.Members(), lives)
 }
 
-// addSample adds the details of a container that is not healthy.
-func (t *tally) addSample(c *evaluation.Container, v evaluation.Verdict, view *fleet.View) {
+// addUnhealthy counts the bytes to copy for a container that is not healthy, and keeps its id as a sample.
+func (t *tally) addUnhealthy(c *evaluation.Container, v evaluation.Verdict, view *fleet.View) {
 	if v.Health == evaluation.UnderReplicated {
 		used, _ := view.Usage(c.Info.Id, c.Info.Nodes)
 		if c.Info.Encoding != nil {
@@ -237,9 +237,13 @@ func (m *Manager) Report(op *ompb.GetReplication) (*ompb.ReplicationReport, erro
 		return nil, err
 	}
 	s := m.survey(m.now(), states)
-	a, err := s.assess(bal != nil)
-	if err != nil || op.GetPlan() == nil {
-		return m.withOrders(a.ReplicationReport), err
+	withOffers := bal != nil
+	a, err := s.assess(withOffers)
+	if err != nil {
+		return m.withOrders(a.ReplicationReport), err // covers the containers that were assessed before the error
+	}
+	if op.GetPlan() == nil {
+		return m.withOrders(a.ReplicationReport), nil
 	}
 	const unlimited = true
 	p, err := s.plan(a, bal, unlimited)

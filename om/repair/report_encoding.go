@@ -24,8 +24,8 @@ type stored struct {
 	degraded, waiting, exposed bool
 }
 
-// addStored returns how a container is stored, for countStored to add to the report on encoding. Unfinished work goes
-// into that report at once: a running conversion, a waiting one, and the lack of a spare datanode.
+// addStored adds a container's unfinished work to the report on encoding: a running conversion, a waiting one, and the
+// lack of a spare datanode. It returns how the container is stored, which countStored adds later.
 func (t *tally) addStored(s *survey, c *evaluation.Container, v evaluation.Verdict) (st stored) {
 	r := t.Encoding
 	if c.Goal.Converting {

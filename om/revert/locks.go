@@ -120,7 +120,9 @@ func (r *release) plan(tx *table.Txn, b *ompb.BucketInfo) error {
 		} else {
 			r.addVersion(v, pastRow)
 		}
-		return max(len(r.replace.Versions), len(r.result.Counts)) < maxReleased && r.bytes < maxBytes
+		entries := max(len(r.replace.Versions), len(r.result.Counts))
+		isPageFull := entries >= maxReleased || r.bytes >= maxBytes
+		return !isPageFull
 	})
 	return nil
 }
@@ -249,15 +251,15 @@ func (r *release) authorsOf(v *ompb.KeyInfo) (authors []*ompb.Author) {
 
 // countByAuthor counts v once for each access key that has changed its locks.
 func (r *release) countByAuthor(v *ompb.KeyInfo, pastRow []byte) {
-	counted := map[[2]string]bool{}
+	type author struct{ user, accessKey string }
+	counted := map[author]bool{}
 	for _, by := range r.authorsOf(v) {
-		user := userOf(by)
-		key := by.AccessKey
-		if author := [2]string{user, key}; r.isRecent(by) && !counted[author] {
-			counted[author] = true
+		a := author{userOf(by), by.AccessKey}
+		if r.isRecent(by) && !counted[a] {
+			counted[a] = true
 			count := countOf(v, pastRow)
-			count.User = user
-			count.AccessKey = key
+			count.User = a.user
+			count.AccessKey = a.accessKey
 			r.result.Add(count)
 		}
 	}
@@ -327,10 +329,13 @@ func (s *Service) checkNothingLocked(ref *ompb.BucketRef) error {
 				}
 				return locked == nil
 			})
-			if from == nil { // that was the last page, and no version is locked
+			if locked != nil {
+				return locked
+			}
+			if from == nil { // that was the last page
 				return checkUploadsUnlocked(tx, b.Id)
 			}
-			return locked
+			return nil
 		})
 		if err != nil || from == nil {
 			return err

@@ -90,13 +90,15 @@ func (s *Service) UndoSettings(ctx context.Context, req *ompb.Request) (*ompb.Se
 	var err error
 	switch {
 	case r.DeletedId != 0:
-		return p.SettingsUndo, s.inBucket(r.Ref, p.addDifferences)
+		err = s.inBucket(r.Ref, p.addDifferences)
+		return p.SettingsUndo, err
 	case r.Setting != "":
 		err = s.inBucket(r.Ref, p.addNamedStep)
 	case r.At != nil:
 		err = s.inBucket(r.Ref, p.addSteps)
 	default:
-		return p.SettingsUndo, s.inBucket(r.Ref, p.addUsers)
+		err = s.inBucket(r.Ref, p.addUsers)
+		return p.SettingsUndo, err
 	}
 	if err != nil {
 		return nil, err
@@ -114,10 +116,11 @@ func (s *Service) UndoSettings(ctx context.Context, req *ompb.Request) (*ompb.Se
 		}
 		step.Error = ozerr.ToProto(err)
 	}
-	return p.SettingsUndo, s.View(func(tx *table.Txn) error {
+	err = s.View(func(tx *table.Txn) error {
 		p.AfterIndex = tx.Index()
 		return nil
 	})
+	return p.SettingsUndo, err
 }
 
 // addNamedStep plans to give one setting exactly the value that it had before a change.
@@ -157,12 +160,15 @@ func (p *settingsPlan) addUsers(tx *table.Txn, b *ompb.BucketInfo) error {
 			if change.ByUndo {
 				continue
 			}
-			change.By.User = userOf(change.By)
-			u := cmp.Or(users[change.By.User], &ompb.SettingsUndo_User{First: change.By})
+			change.By.User = userOf(change.By) // gives an anonymous author a name
+			u := users[change.By.User]
+			if u == nil {
+				u = &ompb.SettingsUndo_User{First: change.By}
+				users[change.By.User] = u
+			}
 			if change.By.Index() < u.First.Index() {
 				u.First = change.By
 			}
-			users[change.By.User] = u
 			// The changes of a setting come in a row, so Compact lists each name once.
 			u.Settings = slices.Compact(append(u.Settings, name))
 		}
@@ -302,7 +308,8 @@ func (s *Service) carryOut(ctx context.Context, req *ompb.Request, step step) er
 	property.Ref = ref
 	if property.GetNoObjectLock() {
 		// The default retention goes first, and stays away even if object lock cannot be turned off.
-		if err := cmp.Or(s.change(ctx, req, withoutDefault(ref)), s.checkMayRelease()); err != nil {
+		changeErr := s.change(ctx, req, withoutDefault(ref))
+		if err := cmp.Or(changeErr, s.checkMayRelease()); err != nil {
 			return err
 		}
 		if err := s.checkNothingLocked(ref); err != nil {
@@ -330,14 +337,14 @@ func (s *Service) restoreRules(ctx context.Context, req *ompb.Request, rules *om
 // added targets. A removed target cannot come back, because the history has no secrets, so the error asks the user to
 // add it.
 func (s *Service) restoreTargets(ctx context.Context, req *ompb.Request, from, to []*ompb.ReplicationTarget) error {
-	lacks := func(all []*ompb.ReplicationTarget, t *ompb.ReplicationTarget) bool {
-		return !slices.ContainsFunc(all, func(other *ompb.ReplicationTarget) bool {
+	contains := func(all []*ompb.ReplicationTarget, t *ompb.ReplicationTarget) bool {
+		return slices.ContainsFunc(all, func(other *ompb.ReplicationTarget) bool {
 			return proto.Equal(other.Address, t.Address)
 		})
 	}
 	var problems []string
 	for _, t := range from {
-		if !lacks(to, t) {
+		if contains(to, t) {
 			continue
 		}
 		remove := &ompb.ChangeTargets{
@@ -348,7 +355,7 @@ func (s *Service) restoreTargets(ctx context.Context, req *ompb.Request, from, t
 		}
 	}
 	for _, t := range to {
-		if lacks(from, t) {
+		if !contains(from, t) {
 			problems = append(problems, fmt.Sprintf("add %s/%s again with its secret", t.Address.Url, t.Address.Bucket))
 		}
 	}

@@ -89,7 +89,8 @@ func (g *Gateways) Heard() (running []*ompb.AnnounceGateway) {
 func (g *Gateways) Await(ctx context.Context, listening time.Time) []Server {
 	ctx, cancel := context.WithTimeout(ctx, announcementWait)
 	defer cancel()
-	for asked := time.Now(); ; {
+	asked := time.Now()
+	for {
 		servers, mayAnnounce := g.asServers(asked)
 		// The wait ends early if every gateway that was running has announced itself, unless this leader is so new that
 		// it may not know them all.
@@ -187,7 +188,7 @@ func decryptionServices(gateways []Server) (services []Service) {
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(inUse)) {
-		id, _, _ := strings.Cut(key, ":")
+		id, _, _ := strings.Cut(key, ":") // the rest is the key's checksum
 		service := Service{Group: Group{Need: 1},
 			Outage: "No other gateway has the encryption key " + id + ", so its objects could not be read."}
 		for _, s := range running {

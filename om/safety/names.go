@@ -57,18 +57,18 @@ func (x *index) where(matches func(Server) bool) (servers []int) {
 // same kernel, unless these servers report different machine names, as they do in Docker containers.
 func (x *index) named(name string) []int {
 	isName := func(other string) bool { return other != "" && strings.EqualFold(other, name) }
-	agree := map[string]bool{}          // the boot ids of the kernels with a server that has this machine name
-	differ := map[string]bool{"": true} // those with another machine name; an unknown boot id proves nothing
+	hasThisName := map[string]bool{}          // by boot id: a server on that kernel has this machine name
+	hasOtherName := map[string]bool{"": true} // by boot id too; an unknown boot id proves nothing
 	for _, s := range x.Servers {
 		if isName(s.Machine) {
-			agree[s.BootID] = true
+			hasThisName[s.BootID] = true
 		} else if s.Machine != "" && s.Condition != Gone {
-			differ[s.BootID] = true
+			hasOtherName[s.BootID] = true
 		}
 	}
 	return x.where(func(s Server) bool {
 		hasName := slices.ContainsFunc(s.Names, isName) || isName(s.Machine)
-		isOnNamedKernel := agree[s.BootID] && !differ[s.BootID]
+		isOnNamedKernel := hasThisName[s.BootID] && !hasOtherName[s.BootID]
 		return hasName || isOnNamedKernel
 	})
 }
@@ -96,7 +96,8 @@ func (x *index) onDisk(name string) (servers []int) {
 			}
 		}
 	}
-	return append(servers, x.where(func(s Server) bool {
+	sharesFileSystem := func(s Server) bool {
 		return slices.ContainsFunc(diskKeys(s), func(key string) bool { return slices.Contains(fileSystems, key) })
-	})...)
+	}
+	return append(servers, x.where(sharesFileSystem)...)
 }

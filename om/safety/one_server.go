@@ -60,9 +60,12 @@ func (c *Census) addDisk(d MemberDisk) (id string) {
 		s.Title = "disk " + d.Path
 		s.Names = append(s.Names, d.ID)
 		s.Disks = append(s.Disks, Disk{Path: d.Path})
-		if !d.Works && s.Condition == Good {
+		if d.Works {
+			continue
+		}
+		if s.Condition == Good {
 			s.Condition = Damaged // its datanode still answers, so the disk is only read-only or slow
-		} else if !d.Works {
+		} else {
 			s.Condition = Gone
 		}
 	}

@@ -16,8 +16,11 @@ const shownUnreadable = 10
 // it has seen a state in which no secret needs one of those.
 func (s *Service) Reseal(ctx context.Context) (*ompb.Response, error) {
 	result := &ompb.ResealedSecrets{}
-	// With a single key, there is nothing to do. Otherwise repeat, because secrets can change during a round.
-	for more := len(s.Sealer.further) > 0; more; {
+	response := &ompb.Response{Result: &ompb.Response_ResealedSecrets{ResealedSecrets: result}}
+	if len(s.Sealer.further) == 0 {
+		return response, nil
+	}
+	for { // repeat, because secrets can change during a round
 		if err := s.Node.ReadIndex(ctx); err != nil {
 			return nil, err
 		}
@@ -33,9 +36,10 @@ func (s *Service) Reseal(ctx context.Context) (*ompb.Response, error) {
 		}
 		result.Count += uint64(len(replacements))
 		result.Unreadable = unreadable[:min(len(unreadable), shownUnreadable)]
-		more = len(replacements) > 0
+		if len(replacements) == 0 {
+			return response, nil
+		}
 	}
-	return &ompb.Response{Result: &ompb.Response_ResealedSecrets{ResealedSecrets: result}}, nil
 }
 
 // reseal encrypts with the first key what other keys have encrypted. It also names the secrets that it cannot decrypt.

@@ -28,8 +28,8 @@ type Sealer struct {
 
 // NewSealer returns a Sealer with secret keys of 32 bytes. The first key encrypts, and all keys decrypt.
 func NewSealer(key []byte, further ...[]byte) (s Sealer, _ error) {
-	for _, key := range further {
-		other, err := NewSealer(key)
+	for _, furtherKey := range further {
+		other, err := NewSealer(furtherKey)
 		if err != nil {
 			return Sealer{}, err
 		}
@@ -93,8 +93,9 @@ func (s Sealer) Open(user string, sealed []byte) (string, error) {
 			"the secret of user %s was sealed with another secret key than this metadata server's: "+
 				"all metadata servers need the same file ozone.om.s3.secret.key.file", user)
 	}
+	nonce := sealed[1+keyNameBytes : head]
 	// The user's name is authenticated too, so that one user's secret cannot be used for another.
-	secret, err := key.Open(nil, sealed[head-s.aead.NonceSize():head], sealed[head:], []byte(user))
+	secret, err := key.Open(nil, nonce, sealed[head:], []byte(user))
 	if err != nil {
 		return "", ozerr.New(ozerr.Internal, "the secret of user %s is damaged", user)
 	}

@@ -41,8 +41,8 @@ func (c *call) setKeyACL(b *ompb.BucketInfo, r *ompb.SetKeyACL) (*ompb.Response,
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(precondition.Check(&ompb.Condition{IfGeneration: r.IfGeneration}, v),
-		checkACL(r.Acl)); err != nil {
+	generationErr := precondition.Check(&ompb.Condition{IfGeneration: r.IfGeneration}, v)
+	if err := errors.Join(generationErr, checkACL(r.Acl)); err != nil {
 		return nil, err
 	}
 	e := edit{old: v, new: proto.CloneOf(v), event: notification.ACLPut}

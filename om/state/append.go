@@ -126,10 +126,9 @@ func prepareFirstAppend(k *ompb.KeyInfo) (added []*ompb.Part, err error) {
 // withoutAppends truncates k to its content at the raft index at, and returns k, which must have all its
 // blocks and parts. If the truncated object is a multipart object, it loses all checksums except CRCs.
 func withoutAppends(k *ompb.KeyInfo, at uint64) *ompb.KeyInfo {
-	// Each append is one part. The position of the first later append is the number of parts to keep; -1: there is
-	// none.
+	// Each append is one part. The position of the first later append is the number of parts to keep.
 	keptParts := firstPartAfter(k, at)
-	if keptParts < 0 {
+	if keptParts < 0 { // nothing was appended later
 		return k
 	}
 	oldBlocks := len(k.Blocks)

@@ -47,8 +47,11 @@ func Apply(tx *table.Txn, index uint64, req *ompb.Request) *ompb.Response {
 	if first, ok := c.responseWithoutExecuting(); ok {
 		return first
 	}
-	if req.Operation().GetKind() == ompb.Operation_CHANGE && tx.Enter(index) { // the first change of the entry
-		c.notePointInTime()
+	if req.Operation().GetKind() == ompb.Operation_CHANGE {
+		isFirstChangeOfEntry := tx.Enter(index)
+		if isFirstChangeOfEntry {
+			c.notePointInTime()
+		}
 	}
 	var resp *ompb.Response
 	if err := checkShort(req.User, req.Actor, req.AccessKey); err != nil {

@@ -193,7 +193,8 @@ func (c *call) setS3Name(b *ompb.BucketInfo, name string) error {
 	case b.Documents["policy"] != 0: // what the policy denies would no longer be denied
 		return ozerr.New(ozerr.InvalidBucketState,
 			"the policy of the bucket refers to the name %s: delete the policy first", b.S3Name())
-	case b.S3:
+	}
+	if b.S3 {
 		table.S3Names.Delete(c.tx, []byte(b.S3Name()))
 	}
 	b.S3 = true
@@ -336,7 +337,10 @@ func (c *call) s3BucketsOfOwner(r *ompb.ListBuckets, from string, add func(*ompb
 	}
 	for s3Name, target := range table.S3Names.Scan(c.tx, []byte(r.Prefix), []byte(from)) {
 		volume, name := ompb.ParseS3Target(string(s3Name), target)
-		if owned[string(table.BucketKey(volume, name))] && !add(c.bucketRow(volume, name)) {
+		if !owned[string(table.BucketKey(volume, name))] {
+			continue
+		}
+		if !add(c.bucketRow(volume, name)) {
 			return
 		}
 	}

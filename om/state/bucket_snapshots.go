@@ -33,7 +33,8 @@ func (c *call) snapshot(b *ompb.BucketInfo, name string) (*ompb.SnapshotInfo, er
 func (c *call) checkSnapshotName(b *ompb.BucketInfo, name string) error {
 	const alphanumeric = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 	validLength := name != "" && len(name) <= maxSnapshotName
-	validCharacters := strings.IndexAny(name, alphanumeric) == 0 && strings.Trim(name, alphanumeric+"._-") == ""
+	startsAlphanumeric := strings.IndexAny(name, alphanumeric) == 0
+	validCharacters := startsAlphanumeric && strings.Trim(name, alphanumeric+"._-") == ""
 	if !validLength || !validCharacters {
 		return ozerr.New(ozerr.InvalidArgument,
 			`invalid snapshot name %.80q: use up to 63 letters and digits, and ".", "_" or "-" after the first`, name)
@@ -50,11 +51,11 @@ func (c *call) createSnapshot(b *ompb.BucketInfo, r *ompb.CreateSnapshot) (*ompb
 		Name:   cmp.Or(r.Name, time.Unix(0, c.now()).UTC().Format("s20060102-150405.000")),
 		TimeNs: c.timeOf(b, r.At), CreatedNs: c.now(), Creator: c.actor(), Schedule: r.Schedule,
 	}
-	var err error
-	s.Index, err = c.resolve(b, r.At)
-	if err = cmp.Or(c.checkSnapshotName(b, s.Name), checkShort(s.Schedule), err); err != nil {
+	index, resolveErr := c.resolve(b, r.At)
+	if err := cmp.Or(c.checkSnapshotName(b, s.Name), checkShort(s.Schedule), resolveErr); err != nil {
 		return nil, err
 	}
+	s.Index = index
 	// Objects in ".snapshot/NAME/" would hide the snapshot. A scheduled snapshot is taken anyway: its name is reserved.
 	if err := c.checkFolderEmpty(b, s.Name); err != nil && s.Schedule == "" {
 		return nil, err
@@ -93,8 +94,9 @@ func (c *call) deleteSnapshot(b *ompb.BucketInfo, r *ompb.DeleteSnapshot) (*ompb
 		if s.ExpiresNs == 0 && c.recordsAuthors() {
 			s.DeletedBy = c.newAuthor()
 		}
-		stays := max(Window(c.clusterHistory(), c.history(b)), Guarded)
-		return c.putSnapshot(b, s, cmp.Or(s.ExpiresNs, c.latestNow()+int64(stays)))
+		gracePeriod := max(Window(c.clusterHistory(), c.history(b)), Guarded)
+		expiresNs := cmp.Or(s.ExpiresNs, c.latestNow()+int64(gracePeriod)) // a repeated deletion keeps the expiry
+		return c.putSnapshot(b, s, expiresNs)
 	}
 	c.setExpiry(b, s, 0) // corrects the count of expiring snapshots
 	h := c.history(b)

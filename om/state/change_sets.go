@@ -38,7 +38,7 @@ func (c *call) listChangeSets(r *ompb.ListChangeSets) (*ompb.Response, error) {
 		}
 		return strings.HasPrefix(rm.Key, r.Prefix)
 	}
-	FindChangeSets(c.tx, b.Id, list, selects, nil)
+	FindChangeSets(c.tx, b.Id, list, selects, nil) // adds the page to list
 	// After the last page, the client gets only the finished change sets, without the state of the search.
 	if !list.More {
 		list = &ompb.ChangeSetList{ChangeSets: ChangeSets(list)}
@@ -77,7 +77,8 @@ func FindChangeSets(tx *table.Txn, bucket uint64, list *ompb.ChangeSetList,
 				each(r, index, rm.row())
 			}
 		}
-		list.Next = rowKeyAfter(append(list.Next[:0], row...))
+		rowCopy := append(list.Next[:0], row...) // reuses the buffer
+		list.Next = rowKeyAfter(rowCopy)
 	}
 	forgetSmallChangeSets(list, ompb.LatestChangeSets+ompb.LargestChangeSets)
 }

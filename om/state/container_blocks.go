@@ -55,7 +55,8 @@ func (c *call) listContainerBlocks(m *ompb.ContainerInfo, r *ompb.ListContainerB
 	list := &ompb.ContainerBlocks{
 		Container: m,
 	}
-	limit := int(cmp.Or(min(r.Limit, maxContainerBlocks), maxContainerBlocks))
+	requested := cmp.Or(r.Limit, maxContainerBlocks)
+	limit := int(min(requested, maxContainerBlocks))
 	list.Nodes = c.registered(m.Nodes)
 	for b := range BlocksOf(c.tx, r.Container, r.AfterLocal) {
 		if len(list.Blocks) == limit {

@@ -62,10 +62,13 @@ func (c *call) copyKey(r *ompb.CopyKey) (*ompb.Response, error) {
 		k.WrittenNs = src.WrittenNs
 	}
 	response, err := c.writeVersion(to, write{version: k, condition: r.Condition, event: notification.CreatedCopy})
-	if err == nil && from.Versioning != "" {
+	if err != nil {
+		return response, err
+	}
+	if from.Versioning != "" {
 		response.GetKey().SourceVersionId = versionName(src)
 	}
-	return response, err
+	return response, nil
 }
 
 // copiedMeta returns the source's metadata with the replacements from the request. As in AWS,

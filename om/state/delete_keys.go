@@ -72,12 +72,13 @@ func (c *call) deleteKey(b *ompb.BucketInfo, d *ompb.KeyToDelete, r *ompb.Delete
 		version: marker, condition: d.Condition, original: original{d.MarkerId, d.ModifiedNs},
 		event: why.deletionEvent(addsMarker),
 	})
-	if err == nil {
-		r.VersionId = versionName(marker)
-		r.DeleteMarker = true
-		r.MarkerAdded = true
+	if err != nil {
+		return err
 	}
-	return err
+	r.VersionId = versionName(marker)
+	r.DeleteMarker = true
+	r.MarkerAdded = true
+	return nil
 }
 
 // deleteVersion permanently removes one version. If it was the newest, the next older one becomes
@@ -108,7 +109,7 @@ func (c *call) deleteVersion(b *ompb.BucketInfo, d *ompb.KeyToDelete, r *ompb.De
 	const addsMarker = false
 	why := c.cause()
 	err := c.change(b, why, edit{old: v, bypass: d.BypassGovernance, event: why.deletionEvent(addsMarker)})
-	r.DeleteMarker = err == nil && v.DeleteMarker
+	r.DeleteMarker = err == nil && v.DeleteMarker // whether a marker was removed
 	return err
 }
 

@@ -33,7 +33,7 @@ func (c *call) changeIAM(r *ompb.ChangeIAM) (*ompb.Response, error) {
 	if err := c.checkIAM(documents); err != nil {
 		return nil, err
 	}
-	// The history comes before keepSecrets, because it takes every secret in the documents for a new one.
+	// noteDocuments treats every secret in the documents as a new one, so it must run before keepSecrets.
 	c.noteDocuments(documents...)
 	c.keepSecrets(documents)
 	head := c.raiseIAMVersion()
@@ -130,7 +130,8 @@ func (c *call) checkAccessKeys(documents []*ompb.IAMDocument, changed map[string
 
 // putIAM stores a document, its access keys and, for a new user, the row of the user.
 func (c *call) putIAM(head *ompb.IAMHead, d *ompb.IAMDocument) {
-	for _, k := range table.IAM.Get(c.tx, []byte(d.Name)).GetKeys() {
+	previous := table.IAM.Get(c.tx, []byte(d.Name))
+	for _, k := range previous.GetKeys() {
 		table.UserNames.Delete(c.tx, []byte(byAccessKey+k.Id))
 	}
 	for _, k := range d.Keys {

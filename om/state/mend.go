@@ -101,6 +101,7 @@ func (c *call) mendCounter(m *ompb.CounterMend) {
 		}
 	case *ompb.CounterMend_History:
 		if h := table.Histories.Get(c.tx, table.U64(row.History)); h != nil {
+			// A negative difference wraps around, and so is subtracted.
 			h.Objects += uint64(m.Objects)
 			h.Bytes += uint64(m.Bytes)
 			c.putOrDeleteHistory(row.History, h)

@@ -48,14 +48,19 @@ func (c *call) listOpenings(r *ompb.ListOpenings) (*ompb.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	isFirstPage := len(r.From) == 0
+	if !isFirstPage {
+		if err := checkForkComplete(b); err != nil {
+			return nil, err
+		}
+	}
 	var page *ompb.Openings
-	if len(r.From) == 0 {
+	switch {
+	case isFirstPage:
 		page = c.openingsOfBucket(b, r.Suspects)
-	} else if err := checkForkComplete(b); err != nil {
-		return nil, err
-	} else if r.From[0] == uploadsTable {
+	case r.From[0] == uploadsTable:
 		page = c.openingsOfUploads(b, r.Suspects, r.From)
-	} else {
+	default:
 		page = c.openingsOfVersions(b, r)
 	}
 	// The response repeats the flag, which servers of earlier releases do not set.
@@ -76,13 +81,13 @@ func (c *call) openingsOfUploads(b *ompb.BucketInfo, suspects ompb.Suspects, fro
 			page.Next = slices.Concat(from[:1], row[8:]) // without the bucket id
 			break
 		}
-		hasLabels := aclText(u.Owner, u.Acl) != "" || len(u.Meta.GetTags()) > 0
 		if u.CreatedBy == nil || !suspects.Include(u.CreatedBy) {
 			continue
 		}
 		page.HasWrites = true
+		hasACLOrTags := aclText(u.Owner, u.Acl) != "" || len(u.Meta.GetTags()) > 0
 		hasLocks := u.LegalHold || u.Retention != nil
-		if hasLabels || hasLocks {
+		if hasACLOrTags || hasLocks {
 			key, id := splitUploadRow(row)
 			page.Versions = append(page.Versions, &ompb.OpenVersion{Key: key, UploadId: hex.EncodeToString(id)})
 		}

@@ -18,10 +18,12 @@ func (c *call) diffKeys(b *ompb.BucketInfo, r *ompb.DiffKeys) (*ompb.Response, e
 		defer walks[i].close()
 		walks[i].seek(afterName(r.After))
 	}
+	fromWalk := walks[0]
+	toWalk := walks[1]
 	diff := &ompb.KeyDiff{}
 	limit := pageSize(r.Limit)
 	for examined := 0; ; examined++ {
-		key := firstKey(walks[0].key(), walks[1].key())
+		key := firstKey(fromWalk.key(), toWalk.key())
 		if key == "" { // both walks have ended, so there is no next page
 			diff.Next = ""
 			break
@@ -29,8 +31,8 @@ func (c *call) diffKeys(b *ompb.BucketInfo, r *ompb.DiffKeys) (*ompb.Response, e
 		if examined == maxExamined || len(diff.Changes) == limit {
 			break
 		}
-		from := walks[0].take(key)
-		to := walks[1].take(key)
+		from := fromWalk.take(key)
+		to := toWalk.take(key)
 		exists := from != nil || to != nil
 		if exists && !from.SameObject(to) {
 			diff.Changes = append(diff.Changes, &ompb.KeyChange{From: from, To: to})

@@ -136,13 +136,16 @@ func (c *call) dropAppends(h *ompb.BucketHistory, rm removal, from uint64, out *
 	v := withoutAppends(proto.CloneOf(whole), from-1)
 	// A raft entry may change only MaxMoved blocks, and that is checked for each item.
 	c.beginNextItem()
-	// Give up if there is nothing to cut off, or if the raft entry is full.
-	if v.Size == whole.Size || c.reserveMoves(len(whole.Blocks)) != nil {
+	if v.Size == whole.Size { // there is nothing to cut off
+		return
+	}
+	if err := c.reserveMoves(len(whole.Blocks)); err != nil { // the raft entry is full
 		return
 	}
 	// Release the blocks that only the whole version has, and store the truncated version in its row.
 	c.removeReference(rm.reference(), whole.Blocks, v.Blocks)
-	c.freeLayout(table.Past.Detach(c.tx, rm.row()))
+	detached := table.Past.Detach(c.tx, rm.row())
+	c.freeLayout(detached)
 	table.Past.Put(c.tx, c.index, rm.row(), v)
 	h.Bytes -= whole.Size - v.Size
 	out.Bytes += whole.Size - v.Size
@@ -186,8 +189,8 @@ func (c *call) noteLossForUndo(h *ompb.BucketHistory, rm removal, v *ompb.KeyInf
 	}
 }
 
-// removals yields the removals of a bucket, the oldest first. It begins at the row key from. It ends after limit
-// removals, or after those of the raft index to.
+// removals yields the removals of a bucket, the oldest first. The range includes the row key "from" and the raft index
+// "to", but has at most limit removals.
 func removals(tx *table.Txn, bucket uint64, from []byte, to uint64, limit int) iter.Seq[removal] {
 	return func(yield func(removal) bool) {
 		for row, r := range table.Removals.Scan(tx, table.U64(bucket), from) {
@@ -346,7 +349,8 @@ func (c *call) drop(h *ompb.BucketHistory, p pastVersion, out *ompb.Dropped) boo
 func (c *call) replacePastLocks(versions []*ompb.ReplaceLocks_Version) error {
 	past := make([]*ompb.KeyInfo, len(versions))
 	for i, version := range versions {
-		if past[i] = table.Past.Brief(c.tx, version.PastRow); !version.Matches(past[i]) {
+		past[i] = table.Past.Brief(c.tx, version.PastRow)
+		if !version.Matches(past[i]) {
 			return ozerr.New(ozerr.PreconditionFailed, "the history of key %q has changed: try again", version.Key)
 		}
 	}

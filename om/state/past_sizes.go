@@ -36,7 +36,9 @@ func ProtectedBytes(tx *table.Txn, bucket uint64, h *ompb.BucketHistory, index u
 		if alwaysProtected || unchangedOriginal {
 			bytes += v.GetSize()
 		} else if original { // what was appended from the index on is not protected
-			bytes += withoutAppends(cmp.Or(table.Past.Get(tx, rm.row()), &ompb.KeyInfo{}), index-1).Size
+			withParts := cmp.Or(table.Past.Get(tx, rm.row()), &ompb.KeyInfo{})
+			beforeIndex := withoutAppends(withParts, index-1)
+			bytes += beforeIndex.Size
 		}
 	}
 	return bytes

@@ -76,16 +76,16 @@ type extent struct {
 
 // extentsOf returns where the bytes of v are. It joins adjacent slices, into which a multipart copy cuts a block.
 func extentsOf(v *ompb.KeyInfo) (all []extent) {
-	var last extent
 	for _, b := range v.GetBlocks() {
 		next := extent{idOf(b), b.Offset, b.Offset + b.Length}
-		continues := last.block == next.block && last.end == next.begin
-		if continues && len(all) > 0 {
-			all[len(all)-1].end = next.end
-		} else {
-			all = append(all, next)
+		if len(all) > 0 {
+			last := &all[len(all)-1]
+			if last.block == next.block && last.end == next.begin {
+				last.end = next.end
+				continue
+			}
 		}
-		last = next
+		all = append(all, next)
 	}
 	return all
 }

@@ -52,7 +52,7 @@ func (c *call) responseWithoutExecuting() (*ompb.Response, bool) {
 	}
 	if low := c.session(client).low; seq < low {
 		return respond(nil, ozerr.New(ozerr.InvalidRequest,
-			"client %[2]s has already acknowledged sequence %[1]d (all below %[3]d)", seq, client, low)), true
+			"client %s has already acknowledged sequence %d (all below %d)", client, seq, low)), true
 	}
 	resp := table.Results.Get(c.tx, table.ResultKey(client, seq))
 	return resp, resp != nil
@@ -122,8 +122,8 @@ func (c *call) pruneResults(r *ompb.PruneResults) (*ompb.Response, error) {
 	}
 	budget := pruneBatch
 	for _, client := range idle {
-		n, _ := c.forgetScan(client, 0, math.MaxUint64, budget)
-		budget -= n
+		removed, _ := c.forgetScan(client, 0, math.MaxUint64, budget) // results with any sequence number
+		budget -= removed
 		if budget == 0 { // the client may have more results, so its session stays
 			break
 		}

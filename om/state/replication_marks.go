@@ -81,8 +81,8 @@ func (c *call) queueWritten(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *om
 
 // queueChanged queues a version for a target after its tags or its lock have changed.
 func (c *call) queueChanged(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo) {
-	const anyTags = false
-	rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), anyTags)
+	const ignoreTagFilters = false
+	rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), ignoreTagFilters)
 	if rule == nil {
 		return
 	}
@@ -248,10 +248,10 @@ func (c *call) endScan(t *ompb.ReplicationTarget) {
 // replicationStatus returns the value of x-amz-replication-status for a version. It combines all targets that get the
 // version, and the worst status wins. The result is "" if no target gets the version, or if the status is unknown.
 func (c *call) replicationStatus(b *ompb.BucketInfo, v *ompb.KeyInfo) string {
-	const anyTags = false
+	const ignoreTagFilters = false
 	var pending, unknown, hasTarget bool
 	for _, t := range c.replicatedTo(b) {
-		rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), anyTags)
+		rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), ignoreTagFilters)
 		targetGetsVersion := t.Address.Versions || v.Latest
 		if rule == nil || !targetGetsVersion {
 			continue
@@ -285,7 +285,7 @@ func (c *call) awaitsReplication(b *ompb.BucketInfo, d *ompb.KeyToDelete) bool {
 		if !t.Address.Versions && !v.Latest { // such a target gets only current versions
 			continue
 		}
-		unsent, _ := c.unsentCount(t, v.Key, sentAs(t, v))
+		unsent, _ := c.unsentCount(t, v.Key, sentAs(t, v)) // unsent includes the failed rows
 		// A scan queues the existing versions in the order of their keys, and has not passed this key yet.
 		awaitsScan := t.Scan != nil && v.Key >= t.Scan.Key
 		if unsent > 0 || awaitsScan {

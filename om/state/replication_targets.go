@@ -71,7 +71,7 @@ func (c *call) changeTargets(b *ompb.BucketInfo, r *ompb.ChangeTargets) (*ompb.R
 	switch {
 	case r.GetRules() != nil:
 		err = c.setRules(b, all, r.GetRules())
-	case r.GetAddress() != nil && r.Target == 0:
+	case r.GetAddress() != nil && r.Target == 0: // the request names no existing target
 		t, err = c.addTarget(b, all, r.GetAddress())
 	case t == nil || t.Removed:
 		err = ozerr.New(ozerr.InvalidArgument, "bucket %s has no target %d", b.Name, r.Target)
@@ -105,7 +105,8 @@ func (c *call) changeTargets(b *ompb.BucketInfo, r *ompb.ChangeTargets) (*ompb.R
 // addTarget adds a target, or changes the one that has this URL and bucket.
 func (c *call) addTarget(b *ompb.BucketInfo, all *ompb.ReplicationTargets,
 	a *ompb.TargetAddress) (*ompb.ReplicationTarget, error) {
-	id := c.index // or higher, if this raft entry has added other targets
+	// A new target's id is the index of this raft entry. The loop raises it if the entry has added other targets.
+	id := c.index
 	for _, t := range all.Targets {
 		sameAddress := t.Address.GetUrl() == a.Url && t.Address.GetBucket() == a.Bucket
 		if sameAddress && !t.Removed {
@@ -170,14 +171,25 @@ func (c *call) setRules(b *ompb.BucketInfo, all *ompb.ReplicationTargets, set *o
 	return nil
 }
 
+// inheritProgress copies the progress of the old rules to the new ones, and reports whether they are then equal. It
+// stops at the first difference.
+func inheritProgress(rules, old []*ompb.ReplicationRule) (same bool) {
+	if len(rules) != len(old) {
+		return false
+	}
+	for i, r := range rules {
+		r.Since = old[i].Since
+		r.Scanning = old[i].Scanning
+		if !proto.Equal(old[i], r) {
+			return false
+		}
+	}
+	return true
+}
+
 // replaceRules gives a target new rules. They all start over, unless they equal the old ones.
 func (c *call) replaceRules(t *ompb.ReplicationTarget, rules []*ompb.ReplicationRule) {
-	same := slices.EqualFunc(t.Rules, rules, func(old, r *ompb.ReplicationRule) bool {
-		// The new rule takes over the progress of the old one, so that only their settings can differ.
-		r.Since = old.Since
-		r.Scanning = old.Scanning
-		return proto.Equal(old, r)
-	})
+	same := inheritProgress(rules, t.Rules)
 	t.Rules = rules
 	if same {
 		return

@@ -51,7 +51,8 @@ func (c *call) countUnsent(t *ompb.ReplicationTarget, row *ompb.Unsent, n int) {
 		failed += uint32(n)
 		t.Failed += uint64(n)
 	}
-	if name := unsentCountRow(t, row.Key, row.VersionId); rows == 0 {
+	name := unsentCountRow(t, row.Key, row.VersionId)
+	if rows == 0 {
 		table.UnsentCount.Delete(c.tx, name)
 	} else {
 		value := binary.BigEndian.AppendUint32(nil, rows)

@@ -22,8 +22,8 @@ func Setting(tx *table.Txn, b *ompb.BucketInfo, name string) *ompb.Setting {
 		document := table.Documents.Get(tx, table.DocumentKey(b.Id, replicationDocument))
 		return c.targets(b.Id).RulesSetting(document.GetContent())
 	}
-	property := property(b, name, table.Documents.Get(tx, table.DocumentKey(b.Id, name)))
-	return &ompb.Setting{Value: &ompb.Setting_Property{Property: property}}
+	document := table.Documents.Get(tx, table.DocumentKey(b.Id, name))
+	return &ompb.Setting{Value: &ompb.Setting_Property{Property: property(b, name, document)}}
 }
 
 // watchSettings reads the named settings, and returns a function that records any changes to them in the history.

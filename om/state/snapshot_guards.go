@@ -79,7 +79,8 @@ func (c *call) lockSnapshot(b *ompb.BucketInfo, r *ompb.LockSnapshot) (*ompb.Res
 	}
 	s.LockedUntilNs = r.UntilNs
 	s.Schedule = "" // a locked snapshot stays: it leaves the rotation, and loses its expiry
-	return c.putSnapshot(b, s, 0)
+	const noExpiry = 0
+	return c.putSnapshot(b, s, noExpiry)
 }
 
 // putSnapshot stores a changed snapshot. The leader deletes the snapshot at the time expires, unless that is 0.

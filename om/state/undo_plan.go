@@ -86,23 +86,23 @@ func (u *undoPage) resolve() (err error) {
 	}
 	// The refill of a deleted bucket always takes what is left. Other undos accept an incomplete state only on request.
 	refills := u.Purpose == undoplan.Refill || u.Purpose == undoplan.RefillLast
+	var atErr error
 	if r.AcceptIncomplete || refills {
-		u.At, u.Incomplete, err = c.resolveWhatIsLeft(u.source, r.At)
-		if err == nil && r.Exact {
+		u.At, u.Incomplete, atErr = c.resolveWhatIsLeft(u.source, r.At)
+		if atErr == nil && r.Exact {
 			if err := c.checkInWindow(u.source, r.At, u.At); err != nil {
 				return ozerr.Wrap(ozerr.HistoryExpired, err,
 					"an exact undo cannot tell which keys are new; without --exact, the undo brings back what is left")
 			}
 		}
 	} else {
-		u.At, err = c.resolve(u.source, r.At)
+		u.At, atErr = c.resolve(u.source, r.At)
 	}
-	// An error from resolving r.At is still in err, and is returned at the end.
-	if u.Until < u.At {
+	if u.Until < u.At { // takes precedence over atErr
 		return ozerr.New(ozerr.InvalidArgument, "the period of the undo ends before it begins")
 	}
 	u.assessHistory()
-	return err
+	return atErr
 }
 
 // assessHistory records what the history may lack for this undo, after purges, evictions and expiry.
@@ -182,7 +182,11 @@ func (u *undoPage) addKeys(first string, from undoplan.Cursor) {
 		}
 		// A key can have millions of versions, so the planner reads them on demand.
 		key.Stored = func(yield func(*ompb.KeyInfo) bool) {
-			for versions.key() == key.Name && yield(versions.take()) {
+			for versions.key() == key.Name {
+				v := versions.take()
+				if !yield(v) {
+					return
+				}
 				examined++
 			}
 		}

@@ -210,11 +210,11 @@ func (c *call) restoredCopy(b *ompb.BucketInfo, v *ompb.KeyInfo, renewed bool) *
 // checkKept returns an error if the history would not keep v when an undo removes it at a raft index. v may be nil.
 func (c *call) checkKept(b *ompb.BucketInfo, v *ompb.KeyInfo, index uint64) error {
 	h := c.history(b)
-	// A snapshot has all of v only if it was taken after v became current, and after the last append (Generation).
-	inSnapshot := isCurrent(v) && pinned(h, max(v.CurrentSince, v.Generation), index)
 	if v == nil || v.DeleteMarker {
 		return nil
 	}
+	// A snapshot has all of v only if it was taken after v became current, and after the last append (Generation).
+	inSnapshot := isCurrent(v) && pinned(h, max(v.CurrentSince, v.Generation), index)
 	if c.windowOpen(h) || inSnapshot {
 		return nil
 	}

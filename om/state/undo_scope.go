@@ -58,28 +58,31 @@ func (c *call) findChangeBy(bucket uint64, user string, from []byte) *ompb.UndoS
 	if len(from) == 0 {
 		from = append([]byte{0}, prefix...)
 	}
+	tableNumber := from[0]
+	firstRow := from[1:]
 	open := table.Removals.Iter
 	matches := func(row []byte) bool { return table.Removals.Get(c.tx, row).GetUser() == user }
-	if from[0] > 0 {
-		versions := tables[min(int(from[0]), len(tables))-1]
+	if tableNumber > 0 {
+		validNumber := min(int(tableNumber), len(tables))
+		versions := tables[validNumber-1]
 		open = versions.Iter
 		matches = func(row []byte) bool { return hasWritten(user, versions.Get(c.tx, row)) }
 	}
 	it := open(c.tx, prefix)
 	defer it.Close()
 	examined := 0
-	for ok := it.Seek(from[1:]); ok; ok = it.Next() {
+	for ok := it.Seek(firstRow); ok; ok = it.Next() {
 		examined++
 		if examined > maxExamined {
-			return &ompb.UndoScope{Next: slices.Concat(from[:1], it.Key())}
+			return &ompb.UndoScope{Next: slices.Concat([]byte{tableNumber}, it.Key())}
 		}
 		if matches(it.Key()) {
 			return &ompb.UndoScope{Exists: true}
 		}
 	}
 	// This table has no such change, so the next page begins with the next table.
-	if int(from[0]) < len(tables) {
-		return &ompb.UndoScope{Next: append([]byte{from[0] + 1}, prefix...)}
+	if int(tableNumber) < len(tables) {
+		return &ompb.UndoScope{Next: append([]byte{tableNumber + 1}, prefix...)}
 	}
 	return &ompb.UndoScope{}
 }

@@ -59,7 +59,8 @@ func (c *call) writeVersion(b *ompb.BucketInfo, w write) (*ompb.Response, error)
 			return nil, err
 		}
 	}
-	e, err := c.orderCopy(b, c.addNewest(b, v, w.event), w)
+	asNewest := c.addNewest(b, v, w.event)
+	e, err := c.orderCopy(b, asNewest, w)
 	if err != nil {
 		return nil, err
 	}
@@ -86,8 +87,11 @@ func (c *call) orderCopy(b *ompb.BucketInfo, e edit, w write) (edit, error) {
 	if date < 0 || date > maxDate {
 		return e, ozerr.New(ozerr.InvalidArgument, "the date of a copy must be between the years 1970 and 2116")
 	}
-	if err := checkForeignID(b, id); err != nil || b.Versioning != enabled {
+	if err := checkForeignID(b, id); err != nil {
 		return e, err
+	}
+	if b.Versioning != enabled {
+		return e, nil
 	}
 	e.byDate = date != 0
 	if id == "" {

@@ -18,11 +18,12 @@ func failedCheck(f *Facts) *ompb.Problem {
 	}
 	var items []string
 	for _, finding := range last.Findings {
-		if text := finding.Text; len(finding.Objects) > 0 {
-			items = append(items, text+": "+strings.Join(finding.Objects[:min(len(finding.Objects), 3)], ", "))
-		} else {
-			items = append(items, text)
+		text := finding.Text
+		if len(finding.Objects) > 0 {
+			examples := finding.Objects[:min(len(finding.Objects), 3)]
+			text += ": " + strings.Join(examples, ", ")
 		}
+		items = append(items, text)
 	}
 	found := problems.Found{Kind: problems.CheckFailed, Items: items}
 	found.Detail = "That was " + f.relative(time.Unix(0, last.FinishedNs)) + "."

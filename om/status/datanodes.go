@@ -116,8 +116,9 @@ func failedDisks(f *Facts) *ompb.Problem {
 		}
 		for _, d := range n.Disks {
 			if d.Failed {
-				failed.Add(n.Node.GetHost(),
-					strings.TrimSuffix(fmt.Sprintf("%s on %s: %s", d.Path, n.Node.GetHost(), d.Reason), ": "))
+				item := fmt.Sprintf("%s on %s: %s", d.Path, n.Node.GetHost(), d.Reason)
+				item = strings.TrimSuffix(item, ": ") // if the reason is empty
+				failed.Add(n.Node.GetHost(), item)
 			}
 		}
 	}

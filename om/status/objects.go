@@ -149,20 +149,20 @@ func shardsWithoutSpare(f *Facts) *ompb.Problem {
 
 // exposedShards reports the containers that have too many copies or shards on one machine or in one rack.
 func exposedShards(f *Facts) *ompb.Problem {
-	n := f.Encoding.GetExposed()
+	exposed := f.Encoding.GetExposed()
 	if f.OfMachines && f.canSpread() {
 		// Mis-replicated containers count too, although they may survive the loss of one machine. An operator who waits
 		// for a good status before the next step expects all the redundancy that the machines allow.
-		n = max(n, f.Containers[string(evaluation.MisReplicated)])
+		exposed = max(exposed, f.Containers[string(evaluation.MisReplicated)])
 	}
-	if !f.EnoughReported || n == 0 {
+	if !f.EnoughReported || exposed == 0 {
 		return nil
 	}
 	e := f.Encoding
 	all := e.Replicated.GetContainers() + e.Waiting.GetContainers() + e.Encoded.GetContainers() +
 		e.Degraded.GetContainers()
-	detail := fmt.Sprintf("The store has %s.", plural(int(max(all, n)), "container"))
-	return problems.Found{Kind: problems.ShardsConcentrated, Count: n, Detail: detail}.Problem()
+	detail := fmt.Sprintf("The store has %s.", plural(int(max(all, exposed)), "container"))
+	return problems.Found{Kind: problems.ShardsConcentrated, Count: exposed, Detail: detail}.Problem()
 }
 
 // canSpread reports whether every working datanode has space for data that moves only to be safer.

@@ -37,7 +37,7 @@ type reading struct {
 func (m *Meter) Measure(now time.Time, all []*ompb.Work) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	going := map[string]*series{}
+	active := map[string]*series{}
 	for _, w := range all {
 		if w.WaitsFor != "" {
 			continue
@@ -50,7 +50,7 @@ func (m *Meter) Measure(now time.Time, all []*ompb.Work) {
 			s = &series{readings: []reading{latest}, advanced: latest}
 		}
 		s.add(latest)
-		going[w.Key()] = s
+		active[w.Key()] = s
 		first := s.readings[0]
 		if idle := now.Sub(s.advanced.at); idle >= rateWindow {
 			w.StalledNs = int64(idle)
@@ -58,7 +58,7 @@ func (m *Meter) Measure(now time.Time, all []*ompb.Work) {
 			w.Rate = float64(w.Done-first.done) / span.Seconds()
 		}
 	}
-	m.series = going
+	m.series = active
 }
 
 // add records a reading, at most one in readingEvery, and drops those that are not needed to cover rateWindow.

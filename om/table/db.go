@@ -117,7 +117,7 @@ func Open(dir string, o Options) (*DB, error) {
 func openError(dir string, err error) error {
 	if f, lockErr := os.Open(dir); lockErr == nil { // badger locks the directory itself
 		defer f.Close()
-		if heldByOther := tryLock(f); heldByOther {
+		if heldByOther := lockAttemptConflicts(f); heldByOther {
 			return fmt.Errorf("%w: %s", ErrLocked, dir)
 		}
 	}

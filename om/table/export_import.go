@@ -37,14 +37,15 @@ const (
 // Only one row is in memory at a time. The stream gets its end only if the rows agree with their Sum. So an export
 // that lacks rows is never complete, and replaces no older one.
 func (t *Txn) Export(w io.Writer) error {
-	p, _ := t.appliedRow()
-	sum := crc32c.New()
+	p, _ := t.appliedRow() // the other result is the Sum of the rows
+	sum := crc32c.New()    // of the stream
 	out := bufio.NewWriterSize(io.MultiWriter(w, sum), 256<<10)
 	cluster, _ := Cluster.Get(t, nil)
 	header := []byte(exportMagic)
 	header = binary.BigEndian.AppendUint64(header, p.index)
 	header = binary.BigEndian.AppendUint64(header, p.term)
-	header = append(binary.AppendUvarint(header, uint64(len(cluster))), cluster...)
+	header = binary.AppendUvarint(header, uint64(len(cluster)))
+	header = append(header, cluster...)
 	out.Write(header) // bufio keeps the first error for Flush
 	var frame []byte
 	rows, err := t.eachVerifiedRow(func(key, value []byte) error {
@@ -114,7 +115,9 @@ func importInto(dir string, r io.Reader, o Options) (p position, err error) {
 	if err != nil {
 		return p, err
 	}
-	if err := errors.Join(buildTables(b.NewStreamWriter(), in, p.index), b.Close()); err != nil {
+	buildErr := buildTables(b.NewStreamWriter(), in, p.index)
+	closeErr := b.Close()
+	if err := errors.Join(buildErr, closeErr); err != nil {
 		return p, err
 	}
 	// badger is closed again. This DB only serves to sync the files.
@@ -142,7 +145,11 @@ func buildTables(w *badger.StreamWriter, in *exportReader, index uint64) error {
 		case err != nil:
 			return err
 		case key == nil: // the rows have ended
-			return errors.Join(cmp.Or(in.readTrailer(count), rows.check()), w.Write(batch), w.Flush())
+			trailerErr := in.readTrailer(count)
+			sumErr := rows.check()
+			writeErr := w.Write(batch)
+			flushErr := w.Flush()
+			return errors.Join(cmp.Or(trailerErr, sumErr), writeErr, flushErr)
 		case len(key) > maxKey || bytes.Compare(key, last) <= 0: // badger would end the process
 			return fmt.Errorf("%w: export with a bad key in row %d", ErrCorrupt, count)
 		}

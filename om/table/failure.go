@@ -43,6 +43,7 @@ type failure struct {
 // openBadger opens badger, which then reports its failures to db.
 func (db *DB) openBadger(o Options) error {
 	options := db.withFullDisk(badgerOptions(db.dir, o))
+	// Only badger with our patch has WithOnFailure. Programs that import this module get the original.
 	if patched, ok := any(options).(patchedOptions); ok {
 		options = patched.WithOnFailure(func(err error) {
 			if !strings.Contains(err.Error(), errClosedWhileFull.Error()) { // badger does not wrap errors

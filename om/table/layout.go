@@ -121,7 +121,7 @@ func LayoutParts(t *Txn, l *ompb.Layout, appended bool) iter.Seq[StoredPart] {
 	}
 }
 
-// visit calls f with each element of one list in a body row. It returns false if f has done so, or after an error.
+// visit calls f with each element of one list in a body row. It returns false if f returns false, or after an error.
 func (b body) visit(t *Txn, row uint64, list protowire.Number, f func([]byte) bool) bool {
 	more := true
 	found := t.get(bodyRows.key(b.key(row)), func(v []byte) error {

@@ -110,7 +110,9 @@ func (db *DB) syncFiles() error {
 	// An older log exists, or that cannot be ruled out. So remove the note, and only sync.
 	if err != nil || len(logs) > 1 {
 		db.note = nil
-		return errors.Join(os.RemoveAll(filepath.Join(db.dir, noteName)), syncLogs(db.dir, db.sync))
+		removeErr := os.RemoveAll(filepath.Join(db.dir, noteName))
+		syncErr := syncLogs(db.dir, db.sync)
+		return errors.Join(removeErr, syncErr)
 	}
 	// The manifest is read before the sync, so that the note covers only durable bytes.
 	manifest, err := os.ReadFile(filepath.Join(db.dir, manifestName))

@@ -199,16 +199,16 @@ func (k KeyTable) put(t *Txn, row []byte, info *ompb.KeyInfo, b body) {
 	if t.pieces == nil { // the two messages are reused for all rows of the transaction
 		t.pieces = new([2]ompb.KeyInfo)
 	}
-	h := &t.pieces[0]
+	head := &t.pieces[0]
 	rest := &t.pieces[1]
-	// h gets the fields that listings decode, and rest gets all others.
-	splitFields(info, h, rest)
+	// head gets the fields that listings decode, and rest gets all others.
+	splitFields(info, head, rest)
 	// The blocks and parts are in body rows, and are not stored twice.
 	if b.chunks > 0 {
 		rest.Blocks = nil
 		rest.Parts = nil
 	}
-	v, err := join(h, b, rest)
+	v, err := join(head, b, rest)
 	if err != nil {
 		t.Fail(err)
 		return

@@ -11,7 +11,8 @@ import "maps"
 func (t *Txn) ReadAhead(read func(view *Txn)) (wait func()) {
 	view := &Txn{
 		db: t.db, index: t.index, b: t.db.b.NewTransactionAt(t.index, false), lastWrite: t.lastWrite,
-		reads: make(map[string][]byte, usualReadAhead), done: true,
+		reads: make(map[string][]byte, usualReadAhead),
+		done:  true, // so that read can neither commit nor discard the view
 	}
 	done := make(chan struct{})
 	go func() {

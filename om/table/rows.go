@@ -34,6 +34,7 @@ func (r Rows[M, P]) Get(t *Txn, key []byte) P {
 // transactions get the same message.
 func (r Rows[M, P]) Shared(t *Txn, key []byte) P {
 	name := r.key(key)
+	// A row that this transaction has written is not committed yet, so it bypasses the shared cache.
 	if _, written := t.writes[string(name)]; written || t.err != nil {
 		return r.Get(t, key)
 	}

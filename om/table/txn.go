@@ -197,7 +197,10 @@ func (t *Txn) get(key []byte, f func(value []byte) error) bool {
 		return false
 	}
 	if err == nil {
-		err = item.Value(func(v []byte) error { t.decode(key, v, f); return nil })
+		err = item.Value(func(v []byte) error {
+			t.decode(key, v, f) // records a failure in t.err
+			return nil
+		})
 	}
 	if err != nil {
 		t.Fail(fmt.Errorf("read row %q: %w", key, err))

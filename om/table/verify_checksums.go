@@ -28,19 +28,24 @@ func (db *DB) Files() (ids []uint64) {
 func (db *DB) Verify(ids ...uint64) error {
 	for _, id := range ids {
 		err := db.verifyTable(id)
-		if err != nil && !slices.Contains(db.Files(), id) {
-			info, statErr := os.Stat(badgertable.NewFilename(id, db.dir))
-			if statErr != nil || info.Size() == 0 { // badger empties a file before it removes it
-				continue
-			}
+		if err == nil || db.isFileDeleted(id) {
+			continue
 		}
 		if errors.Is(err, ErrCorrupt) {
 			return db.fail(err)
-		} else if err != nil {
-			return err
 		}
+		return err
 	}
 	return db.Err()
+}
+
+// isFileDeleted reports whether a compaction has deleted the table file with this id.
+func (db *DB) isFileDeleted(id uint64) bool {
+	if slices.Contains(db.Files(), id) {
+		return false
+	}
+	info, err := os.Stat(badgertable.NewFilename(id, db.dir))
+	return err != nil || info.Size() == 0 // badger empties a file before it removes it
 }
 
 // verifyTable checks that a table file is intact, is the one that the manifest means, and is the same on the disk.
@@ -73,8 +78,10 @@ func (db *DB) compareWithDisk(id uint64, content []byte) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(content)
-	if err := errors.Join(err, db.sync(path), f.Close()); err != nil {
+	_, writeErr := f.Write(content)
+	syncErr := db.sync(path)
+	closeErr := f.Close()
+	if err := errors.Join(writeErr, syncErr, closeErr); err != nil {
 		return fmt.Errorf("repair table %d, which is damaged on the disk: %w", id, err)
 	}
 	if stored, _ = db.readDisk(path); !bytes.Equal(stored, content) {
@@ -94,10 +101,10 @@ func (db *DB) Unverified() bool { return db.unverified }
 // verifyRows reads all rows and compares them with their recorded Sum. If they agree, it removes the file that marks
 // the database as suspect.
 func (db *DB) verifyRows() error {
-	// A large database (db.unverified) skips this if the note of the manifest exists, because Open then notices a lost
-	// file without reading the rows.
 	_, err := os.Stat(filepath.Join(db.dir, noteName))
-	canWait := db.unverified && err == nil
+	hasManifestNote := err == nil
+	// With that note, Open notices a lost file without reading the rows. So a large database (db.unverified) can wait.
+	canWait := db.unverified && hasManifestNote
 	if db.readOnly || canWait {
 		return nil
 	}
@@ -151,7 +158,8 @@ func readManifest(dir string, o Options) (manifest badger.Manifest, err error) {
 	return manifest, err
 }
 
-// verifyFile reads a table in one piece, which spares a hard disk the jumps of page faults. It has up to 64 MiB.
+// verifyFile verifies the checksums of a table's file, which has up to 64 MiB. It reads the file in one piece, because
+// page faults would make a hard disk seek.
 func verifyFile(dir string, id uint64) (t *badgertable.Table, err error) {
 	b, err := os.ReadFile(badgertable.NewFilename(id, dir))
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.EIO) {

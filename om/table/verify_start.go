@@ -33,9 +33,10 @@ func (db *DB) VerifyStart() error {
 	if err := write.wait(); err != nil {
 		return err
 	}
-	stored, err := readCheckpoint(db.dir)
-	if err == nil && stored.index < durable.index {
-		err = fmt.Errorf("the checkpoint in %s is at entry %d instead of %d", db.dir, stored.index, durable.index)
+	stored, checkpointErr := readCheckpoint(db.dir)
+	if checkpointErr == nil && stored.index < durable.index {
+		checkpointErr = fmt.Errorf("the checkpoint in %s is at entry %d instead of %d",
+			db.dir, stored.index, durable.index)
 	}
 	// Drop the files from the page cache, so that the reads below see what the disk has.
 	uncached.Evict(filepath.Join(db.dir, manifestName))
@@ -43,7 +44,7 @@ func (db *DB) VerifyStart() error {
 	_, manifestErr := readManifest(db.dir, Options{})
 	_, registryErr := badger.OpenKeyRegistry(badger.KeyRegistryOptions{Dir: db.dir, ReadOnly: true})
 	logsErr := db.verifyLogs(applied.index) // the next checkpoint will rely on all that is applied
-	if err := cmp.Or(err, checkManifest(db.dir), manifestErr, registryErr, logsErr); err != nil {
+	if err := cmp.Or(checkpointErr, checkManifest(db.dir), manifestErr, registryErr, logsErr); err != nil {
 		return err
 	}
 	// Even an intact manifest may be a copy that has replaced the file to which badger writes.
@@ -53,7 +54,7 @@ func (db *DB) VerifyStart() error {
 // logHeaderSize is the size of the header of badger's logs. Without encryption, its first eight bytes are zero.
 const logHeaderSize = 20
 
-// verifyLogs verifies the headers of badger's logs, and that a log or a table has the commit with a raft index.
+// verifyLogs verifies the headers of badger's logs. It also verifies that a log or a table reaches the raft index.
 func (db *DB) verifyLogs(index uint64) error {
 	entries, err := os.ReadDir(db.dir)
 	if err != nil {

@@ -96,7 +96,8 @@ func (r *Runner) round(ctx context.Context, lane []*Task) (more bool) {
 			t.runBeganNs.Store(0)
 		} else if t.isDue(term) {
 			t.term = term
-			more = r.batch(ctx, t) || more
+			taskHasMore := r.batch(ctx, t)
+			more = more || taskHasMore
 		}
 	}
 	return more

@@ -128,8 +128,8 @@ func (c *Clock) Now() Reading {
 	if v.starting && len(v.others) > 0 { // not all clocks have been heard, so even the slowest may be right
 		low = min(low, v.others[0])
 	}
-	// The interval also covers the time without an unexplained jump (v.lastAgreed), and the time that follows from the
-	// log while the clock is not confirmed after a start (v.earliestByLog).
+	// The interval covers two more estimates. v.lastAgreed leaves out an unexplained jump of the clock.
+	// v.earliestByLog follows from the log, and applies from a start until the clock is confirmed.
 	earliest := min(date, low, v.lastAgreed, v.earliestByLog)
 	latest := max(date, high, v.lastAgreed)
 	// Differences of up to MaxOffset are ignored.
@@ -159,11 +159,14 @@ func (c *Clock) Passed(unixNano int64) {
 	past := unixNano - int64(elapsed)
 	first := !c.resumed
 	c.resumed = true
-	switch {
-	case unixNano == 0,
-		first && own-past <= int64(c.cfg.MaxOffset), // the clock is hardly later, and needs no confirmation
-		!first && past <= v.earliestByLog:           // that time is known to be over already
+	if unixNano == 0 {
 		return
+	}
+	if first && own-past <= int64(c.cfg.MaxOffset) {
+		return // the clock is hardly later, and needs no confirmation
+	}
+	if !first && past <= v.earliestByLog {
+		return // that time is known to be over already
 	}
 	v.earliestByLog = past
 	c.view.Store(&v)
@@ -259,7 +262,9 @@ func (c *Clock) Check() Status {
 	// v.lastAgreed is what the clocks have agreed on so far. If the median has moved away from it, they have jumped
 	// together, which is accepted only after a wait.
 	agreed := clamp(v.lastAgreed, low, high)
-	if c.acceptJump(time.Duration(agreed-v.lastAgreed), elapsed, v.starting && len(v.others) > 0) {
+	jump := time.Duration(agreed - v.lastAgreed)
+	skipsWait := v.starting && len(v.others) > 0
+	if c.acceptJump(jump, elapsed, skipsWait) {
 		v.lastAgreed = agreed
 	}
 	date := clamp(own, low, high)
@@ -279,16 +284,16 @@ func (c *Clock) Check() Status {
 	return s
 }
 
-// confirm returns the new value of past, or certain once the date can be trusted. After a start, the machine's clock
-// may be ahead. So the earliest possible time, past, continues from the last change in the log.
+// confirm returns the new earliest time, or certain once the date can be trusted. After a start, the machine's clock
+// may be ahead. So the earliest possible time continues from the last change in the log.
 //
-// A clock on another machine confirms the date at once, or stops past by contradicting the date. Without such a clock,
-// past gains catchUp hours in each hour until it reaches the date.
-func (c *Clock) confirm(past, date int64, elapsed time.Duration) int64 {
+// A clock on another machine confirms the date at once, or contradicts it and so stops earliest. Without such a clock,
+// earliest gains catchUp hours in each hour until it reaches the date.
+func (c *Clock) confirm(earliest, date int64, elapsed time.Duration) int64 {
 	// Only the time since the last check counts, and none of the quiet period after the start.
 	step := catchUp * max(0, elapsed-max(c.checkedAt, quiet))
 	c.checkedAt = elapsed
-	if past == certain {
+	if earliest == certain {
 		return certain
 	}
 	for _, o := range c.others {
@@ -300,11 +305,11 @@ func (c *Clock) confirm(past, date int64, elapsed time.Duration) int64 {
 		}
 		step = 0 // another machine says that it is earlier
 	}
-	past += int64(step)
-	if past >= date {
+	earliest += int64(step)
+	if earliest >= date {
 		return certain
 	}
-	return past
+	return earliest
 }
 
 // acceptJump reports whether a jump of all clocks may be taken for the true time. elapsed is the monotonic time. A jump

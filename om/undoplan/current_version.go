@@ -41,7 +41,8 @@ func (p *planner) wouldChange() bool {
 func (p *planner) bringBack() *ompb.UndoStep {
 	p.advanceToFilledFile()
 	switch want := p.periodAt(p.toIndex); {
-	case want.Version.SameVersion(p.Current) && !p.hiddenAtTarget(p.toIndex): // the key has the version; appends stay
+	case want.Version.SameVersion(p.Current) && !p.hiddenAtTarget(p.toIndex):
+		return nil // the key has that version already, and keeps what was appended to it
 	case want.Version != nil:
 		return p.returnTo(want, p.toIndex)
 	case p.Current == nil:

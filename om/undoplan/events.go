@@ -1,7 +1,6 @@
 package undoplan
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -135,15 +134,17 @@ func (p *planner) findTarget() {
 func (p *planner) hasChanged() bool { return p.firstChange != 0 && p.firstChange <= p.Until }
 
 // findFirstChangeOfUser sets p.firstChange to the beginning of the last unbroken run of changes by Undo.By. It walks
-// backwards, and stops at a change by another user. Undos do not stop the walk, and other users' appends are no events,
-// because both would shield an attacker's writes.
+// backwards, and stops at a change by another user. It does not stop at undos or at other users' appends (which
+// p.events omits). Otherwise they would shield an attacker's earlier writes.
 func (p *planner) findFirstChangeOfUser() {
 	for e := range p.events {
 		switch {
 		case e.index > p.Until:
 			continue
 		case p.isLimitedTo(e.actor):
-			p.firstChange = min(cmp.Or(p.firstChange, present), e.index)
+			if p.firstChange == 0 || e.index < p.firstChange {
+				p.firstChange = e.index
+			}
 		case e.byUndo:
 			continue
 		case p.wroteEvictedVersion(e):

@@ -106,8 +106,8 @@ func (p *planner) periodAt(index uint64) Period {
 	return Period{}
 }
 
-// appendAfter returns the raft index and the user of the first append to a period's version after an index, or 0.
-// Unless by is "", only the appends of that user count.
+// appendAfter finds the first append to period.Version after index. It returns the raft index and the user of that
+// append, or 0 if there is none. If by names a user, only that user's appends count.
 func (k *Key) appendAfter(period Period, index uint64, by string) (uint64, string) {
 	if period.Version.Generation <= index { // each append raises the generation, so the parts need not be read
 		return 0, ""

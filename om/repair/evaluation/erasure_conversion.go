@@ -103,7 +103,10 @@ func (j *evaluator) convert() {
 		j.Waits = ForTurn // for the early returns below; otherwise beginConversion names the obstacle
 	}
 	// A Switch replaces all members of the replica set, so everything else waits for the next round.
-	if j.has(Switch) || j.switchOver() {
+	if j.has(Switch) {
+		return
+	}
+	if switched := j.switchOver(); switched {
 		return
 	}
 	if j.Goal.Unknown && j.Health != Empty {

@@ -132,12 +132,13 @@ func (j *evaluator) countReplicas() {
 	j.members = make([]Replica, 0, len(all))
 	for _, r := range all {
 		cond := r.condition()
+		isSource := cond != dead && r.Report != nil
 		if r.Member {
 			j.members = append(j.members, r)
-		} else if cond != dead && r.Report != nil {
+		} else if isSource {
 			j.others = append(j.others, r)
 		}
-		if cond == dead || r.Report == nil {
+		if !isSource {
 			continue
 		}
 		j.sources++

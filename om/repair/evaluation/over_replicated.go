@@ -80,8 +80,9 @@ func (j *evaluator) memberToDrop() string {
 	leastExposure := 0
 	for i, r := range list {
 		exposureWithout := fleet.Exposure(slices.Delete(slices.Clone(domains), i, i+1))
-		fuller := cmp.Or(cmp.Compare(r.Node.Free, list[best].Node.Free), cmp.Compare(r.Node.ID, list[best].Node.ID)) < 0
-		winsTie := exposureWithout == leastExposure && fuller
+		byFreeSpace := cmp.Compare(r.Node.Free, list[best].Node.Free)
+		byID := cmp.Compare(r.Node.ID, list[best].Node.ID)
+		winsTie := exposureWithout == leastExposure && cmp.Or(byFreeSpace, byID) < 0
 		isBetter := exposureWithout < leastExposure || winsTie
 		if i == 0 || isBetter {
 			best = i

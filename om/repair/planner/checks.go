@@ -101,8 +101,9 @@ func (p *plan) check(c *evaluation.Container, check *Check) {
 		planned.Steps = append(planned.Steps, s)
 	}
 	// Dead members were skipped above. If the container is lost with them, other nodes fetch it from the backup.
-	if check.Backup != nil && !p.fetchFromBackup(c, check) {
-		planned.More = true
+	if check.Backup != nil {
+		done := p.fetchFromBackup(c, check)
+		planned.More = planned.More || !done
 	}
 	p.Checks = append(p.Checks, planned)
 }
@@ -147,7 +148,8 @@ func (p *plan) recreateLostCopies(c *evaluation.Container) {
 	isAlive := func(r evaluation.Replica) bool { return r.Node.Health != fleet.Dead }
 	if c.Info.Encoding == nil && !slices.ContainsFunc(c.Members(), isAlive) {
 		a := evaluation.Action{Kind: evaluation.Copy} // the dead members stay, because the backup may lack blocks
-		if a.Node = p.chooseTarget(c, a, urgent); a.Node != "" {
+		a.Node = p.chooseTarget(c, a, urgent)
+		if a.Node != "" {
 			p.order(&Step{Action: a, Container: c.Info.Id, Bytes: copyBytes(c)})
 		}
 	}

@@ -77,7 +77,9 @@ func (p *plan) conversionTargets(c *evaluation.Container, to ompb.Scheme, level 
 	})
 	waits := func(n Datanode) int { return oneIf(!p.mayConvert(n.ID, c.Info.Id)) }
 	slices.SortStableFunc(nodes, func(a, b Datanode) int {
-		return cmp.Or(waits(a)-waits(b), cmp.Compare(p.available(b, diskspace.Full), p.available(a, diskspace.Full)))
+		readyFirst := waits(a) - waits(b)
+		emptiestFirst := cmp.Compare(p.available(b, diskspace.Full), p.available(a, diskspace.Full))
+		return cmp.Or(readyFirst, emptiestFirst)
 	})
 	return candidates(nodes)
 }

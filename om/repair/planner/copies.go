@@ -47,16 +47,18 @@ func (p *plan) safestMove(c *evaluation.Container, a evaluation.Action) evaluati
 	why := p.needFor(c, a)
 	best := a
 	best.Replaces = c.Info.Nodes[a.Shard]
-	least := c.Exposure(c.DomainsWithout(""))
+	least := c.Exposure(c.DomainsWithout("")) // the exposure without any move
 	for shard, holder := range c.Info.Nodes {
-		a.Shard = shard
-		a.Replaces = holder
-		to := p.chooseTarget(c, a, why)
+		move := a
+		move.Shard = shard
+		move.Replaces = holder
+		to := p.chooseTarget(c, move, why)
 		if to == "" {
 			continue
 		}
-		if exposure := c.Exposure(append(c.DomainsWithout(a.Replaces), p.Datanodes[to].Domain)); exposure < least {
-			best = a
+		domainsAfter := append(c.DomainsWithout(holder), p.Datanodes[to].Domain)
+		if exposure := c.Exposure(domainsAfter); exposure < least {
+			best = move
 			least = exposure
 		}
 	}
@@ -168,7 +170,7 @@ func isTargetOf(a evaluation.Action, held evaluation.Shard) bool {
 // sources returns the replicas and shards that an action can read from, the best first.
 func (p *plan) sources(c *evaluation.Container, a evaluation.Action) (list []Source) {
 	all := allCopies(c)
-	slices.SortStableFunc(all, func(a, b evaluation.Shard) int { return p.rank(a.Replica) - p.rank(b.Replica) })
+	slices.SortStableFunc(all, func(x, y evaluation.Shard) int { return p.rank(x.Replica) - p.rank(y.Replica) })
 	for _, from := range all {
 		n, isRegistered := p.Datanodes[from.Node.ID]
 		isReachable := isRegistered && from.Node.Health != fleet.Dead

@@ -87,15 +87,15 @@ func (c *Cluster) TryRepairs(findings []Finding) Forecast {
 	for _, f := range mostUrgentFirst(findings) {
 		p.addToTrial(f)
 	}
-	f := p.judgeTrial()
-	p.addShortfalls(&f)
-	p.addWithoutTarget(&f, findings)
+	forecast := p.judgeTrial()
+	p.addShortfalls(&forecast)
+	p.addWithoutTarget(&forecast, findings)
 	// What conversions lack is reported only if the repairs lack nothing. Conversions can wait, and their needs would
 	// hide how little space would let the repairs finish.
-	if len(f.Shortfalls) == 0 {
-		f.Shortfalls = p.tryWaitingConversions(findings)
+	if len(forecast.Shortfalls) == 0 {
+		forecast.Shortfalls = p.tryWaitingConversions(findings)
 	}
-	return f
+	return forecast
 }
 
 // addWithoutTarget adds the containers for which the trial has found no datanode.

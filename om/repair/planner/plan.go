@@ -135,13 +135,15 @@ func (p *plan) act(c *evaluation.Container, a evaluation.Action) {
 	case evaluation.Adopt:
 		// The action names the node that leaves an empty container. The step also needs a node to take its place.
 		s.Replaces = a.Node
-		// Nothing is written, so the need is given as urgent, which accepts the fullest disks.
-		if s.Node = p.chooseTarget(c, s.Action, urgent); s.Node != "" {
+		// Nothing is written, so even the fullest disks will do. With urgent, chooseTarget accepts them.
+		s.Node = p.chooseTarget(c, s.Action, urgent)
+		if s.Node != "" {
 			p.add(s)
 		}
 	case evaluation.Switch:
 		s.Before = c.Info.Nodes
-		if s.Nodes = p.fillGaps(a.Nodes); s.Nodes != nil {
+		s.Nodes = p.fillGaps(a.Nodes)
+		if s.Nodes != nil {
 			p.add(s)
 		}
 	default:

@@ -84,7 +84,8 @@ func (l *Load) needOf(c *evaluation.Container) need {
 	members := c.Members()
 	isLeaving := func(r evaluation.Replica) bool { return r.Node.State == ompb.Decommissioning }
 	isAway := func(r evaluation.Replica) bool {
-		return r.Node.State != ompb.InService || !(evaluation.Shard{Replica: r}).Sound()
+		held := evaluation.Shard{Replica: r} // only Shard has the method Sound
+		return r.Node.State != ompb.InService || !held.Sound()
 	}
 	switch {
 	case l.isUrgent(c): // one more failed disk would lose the container

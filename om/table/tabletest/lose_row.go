@@ -17,7 +17,9 @@ func LoseRow(dir, key string) error {
 	}
 	tx := db.NewTransactionAt(db.MaxVersion(), true)
 	if _, err = tx.Get([]byte(key)); err == nil {
-		err = errors.Join(tx.Delete([]byte(key)), tx.CommitAt(db.MaxVersion(), nil))
+		deleteErr := tx.Delete([]byte(key))
+		commitErr := tx.CommitAt(db.MaxVersion(), nil)
+		err = errors.Join(deleteErr, commitErr)
 	}
 	tx.Discard()
 	return errors.Join(err, db.Close())
