@@ -23,7 +23,7 @@ func (s *Server) announce(ctx context.Context) {
 	}
 	var answering errgroup.Group // runs beside the announcements, which a slow Vault must not delay
 	answering.SetLimit(1)
-	announce := func() {
+	announceOnce := func() {
 		if trial := s.sendAnnouncement(ctx, self); trial.ID != "" {
 			// If an answer is still under way, this trial is dropped, and om repeats it.
 			answering.TryGo(func() error {
@@ -32,9 +32,9 @@ func (s *Server) announce(ctx context.Context) {
 			})
 		}
 	}
-	announce()
+	announceOnce()
 	for range ticks.Every(ctx, probeEvery) {
-		announce()
+		announceOnce()
 	}
 	_ = answering.Wait() // never fails
 }

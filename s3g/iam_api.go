@@ -98,7 +98,8 @@ func (g *gateway) serveIAM(w http.ResponseWriter, r *request.Request, on *reques
 		Caller: r.Caller, AccessKey: r.Auth.AccessKey, Secret: r.Secret, Token: r.Token,
 	}
 	// Serve sends the response, also after an error. Its result, nil for a success, is only for the logs.
-	r.Record.Failed(g.access.IAM.Serve(r.Context(), w, q))
+	err = g.access.IAM.Serve(r.Context(), w, q)
+	r.Record.Failed(err)
 	// Serve has filled in its decision in q. For a user of an identity provider, it has also set the caller.
 	r.Record.Decided(request.Verdict{Action: q.Action, Resource: q.Resource, Decision: q.Decision, Caller: q.Caller,
 		Names: q.Names()})

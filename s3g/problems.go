@@ -35,7 +35,8 @@ func (s *Server) reportProblems(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	if s.store.ReportProblems(ctx, "s3g "+s.name()+" "+s.ip(), found) == nil {
+	err := s.store.ReportProblems(ctx, "s3g "+s.name()+" "+s.ip(), found)
+	if err == nil {
 		s.omListsProblems = len(found) > 0
 	}
 }

@@ -23,7 +23,8 @@ func (g *gateway) bucketTagsAPI() request.Endpoint {
 			return true, err
 		},
 		Document: func(_ http.Header, e *s3err.Error, resource, requestID string) []byte {
-			return s3xml.ControlError(e, resource, requestID, requestID)
+			hostID := requestID
+			return s3xml.ControlError(e, resource, requestID, hostID)
 		},
 	}
 }

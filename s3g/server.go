@@ -180,14 +180,14 @@ const (
 	lastLogTimeout = 10 * time.Second // to store the access logs of buckets at the end
 )
 
-// watch does the regular work of the server. It checks whether the store responds, for ready, and
+// watch does the regular work of the server. It checks whether the store responds (for the readiness probe), and
 // whether the TLS certificate expires. It records the load for the console, and reports problems to
 // om. It logs how many log lines were omitted and, every hour, that the gateway is in open mode.
 func (s *Server) watch(ctx context.Context) {
 	probe := time.Tick(probeEvery)
 	report := time.Tick(reportEvery)
 	warn := time.Tick(warnEvery)
-	step := time.Tick(loadchart.Step)
+	chart := time.Tick(loadchart.Step)
 	save := time.Tick(saveEvery)
 	repeat := time.Tick(repeatEvery)
 	s.gateway.health.awaitStart(ctx, s.store)
@@ -204,7 +204,7 @@ func (s *Server) watch(ctx context.Context) {
 			if s.problemsChanged(ctx, now) {
 				s.reportProblems(ctx)
 			}
-		case <-step:
+		case <-chart:
 			s.gateway.chartLoad()
 		case <-report:
 			s.reportProblems(ctx)

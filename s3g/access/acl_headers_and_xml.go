@@ -95,9 +95,11 @@ func (a *Control) documentACL(r *request.Request, doc *s3xml.AccessControlPolicy
 	if !hasOwner || doc.AccessControlList == nil {
 		return nil, s3err.MalformedACLError
 	}
-	if id, err := a.canonicalID(r, doc.Owner.ID); err != nil {
+	namedOwner, err := a.canonicalID(r, doc.Owner.ID)
+	if err != nil {
 		return nil, err
-	} else if id != identity.CanonicalID(owner) { // an ACL cannot change the owner
+	}
+	if namedOwner != identity.CanonicalID(owner) { // an ACL cannot change the owner
 		return nil, s3err.AccessDenied
 	}
 	if len(doc.AccessControlList.Grants) > maxGrants {
@@ -251,11 +253,11 @@ func (a *Control) readACLHeaders(r *request.Request, owner, bucketOwner string) 
 	case grants != nil:
 		return aclWith(grants), nil
 	}
-	inBucketOf := ""
+	bucketOwnerID := ""
 	if bucketOwner != "" {
-		inBucketOf = identity.CanonicalID(bucketOwner)
+		bucketOwnerID = identity.CanonicalID(bucketOwner)
 	}
-	grants, ok := authz.Canned(canned, identity.CanonicalID(owner), inBucketOf)
+	grants, ok := authz.Canned(canned, identity.CanonicalID(owner), bucketOwnerID)
 	if !ok {
 		return nil, s3err.Argument("x-amz-acl", request.Text(canned), "")
 	}

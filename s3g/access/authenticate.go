@@ -164,8 +164,11 @@ func checkNoBody(r *request.Request) error {
 
 // AuthenticateQuery is Authenticate for requests to IAM and STS. hash is that of the body.
 func (a *Control) AuthenticateQuery(r *request.Request, hash string) (err error) {
-	if r.Auth, err = sigv4.ParseQueryAPI(r.Request, r.Start, hash); err != nil || r.Auth.Kind == sigv4.Anonymous {
+	if r.Auth, err = sigv4.ParseQueryAPI(r.Request, r.Start, hash); err != nil {
 		return err
+	}
+	if r.Auth.Kind == sigv4.Anonymous {
+		return nil
 	}
 	if !a.Secure {
 		r.Caller = iam.OpenCaller(request.Text(r.Auth.AccessKey))

@@ -15,9 +15,12 @@ import (
 // on.SomeBuckets then limits the list to the buckets that the caller may see.
 func (a *Control) allowBucketList(r *request.Request, on *request.Resource) error {
 	deniedFullList := r.Principal() != nil && a.Allow(r.Unrecorded(), on, r.Action, r.KeyRef()) != nil
-	// Look for one bucket that such a caller may see.
+	if !deniedFullList {
+		return a.Allow(r, on, r.Action, r.KeyRef()) // records the decision for the audit log
+	}
+	// Look for one bucket that the caller may see.
 	after := ""
-	for searching := deniedFullList; searching; {
+	for {
 		page, more, err := a.store.ListBuckets(r.Context(), client.ListBucketsOptions{After: after, Limit: 1000})
 		if err != nil {
 			return err
@@ -29,7 +32,9 @@ func (a *Control) allowBucketList(r *request.Request, on *request.Resource) erro
 			}
 			after = b.Name
 		}
-		searching = more
+		if !more {
+			break
+		}
 	}
 	// This time, the decision about all buckets is recorded for the audit log.
 	return a.Allow(r, on, r.Action, r.KeyRef())

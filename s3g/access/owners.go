@@ -108,8 +108,12 @@ func (a *Control) canonicalID(r *request.Request, id string) (string, error) {
 		return id, nil
 	}
 	// Users of IAM come first, because somebody else could choose a user name that yields the same canonical id.
-	if name, err := a.IAM.Directory().Grantee(r.Context(), id); name != "" || err != nil {
+	iamUser, err := a.IAM.Directory().Grantee(r.Context(), id)
+	if err != nil {
 		return id, err
+	}
+	if iamUser != "" {
+		return id, nil
 	}
 	for _, q := range []client.UserQuery{{CanonicalID: id}, {Name: id}} {
 		u, err := a.store.GetUser(r.Context(), q)

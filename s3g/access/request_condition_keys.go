@@ -106,8 +106,9 @@ func (k *ConditionKeys) global(name string) []string {
 	return nil
 }
 
-// operationsWith returns the operations whose requests carry a condition key of S3, nil for all. Others ignore the
-// header or parameter with that name. If they had the key too, any caller could meet a condition of an Allow.
+// operationsWith returns the operations whose requests carry the S3 condition key name, or nil if all do. The
+// other operations ignore the key's header or parameter. They must not carry the key: any caller could add the ignored
+// header to meet a condition of an Allow.
 func operationsWith(name string) []string {
 	writes := []string{"PutObject", "PostObject", "CopyObject", "CreateMultipartUpload"}
 	switch {
@@ -137,7 +138,8 @@ func operationsWith(name string) []string {
 // ofS3 returns the condition keys of S3. Those named after a header take its value.
 func (k *ConditionKeys) ofS3(name string) []string {
 	r := k.R
-	if with := operationsWith(name); with != nil && !slices.Contains(with, r.Operation()) {
+	operations := operationsWith(name) // nil if all operations have the key
+	if operations != nil && !slices.Contains(operations, r.Operation()) {
 		return nil
 	}
 	switch name {
@@ -266,8 +268,11 @@ func (k *ConditionKeys) newLock(name string) []string {
 	}
 	// The only other key is s3:object-lock-remaining-retention-days.
 	t, err := time.Parse(time.RFC3339, until)
+	if err != nil {
+		return nil
+	}
 	days := math.Ceil(t.Sub(k.R.Start).Hours() / 24)
-	return valueIf(strconv.Itoa(int(days)), err == nil)
+	return []string{strconv.Itoa(int(days))}
 }
 
 // lockValues expresses a change of a lock as the values of the three x-amz-object-lock-* headers. A change sets either

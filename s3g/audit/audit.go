@@ -151,7 +151,8 @@ func (s *Sink) post(ctx context.Context, batch []byte) error {
 // Close posts the records that still wait, until ctx ends, and closes the file.
 func (s *Sink) Close(ctx context.Context) error {
 	for len(s.queue) > 0 {
-		if record := <-s.queue; ctx.Err() == nil {
+		record := <-s.queue
+		if ctx.Err() == nil {
 			s.deliver(ctx, record)
 		} else {
 			s.undelivered(record, ctx.Err())

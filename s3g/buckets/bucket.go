@@ -136,11 +136,11 @@ func ReadNewBucket(r *request.Request) (*request.Gives, error) {
 			doc.LocationConstraint)
 	}
 	b := &request.Gives{Location: doc.LocationConstraint}
-	if len(doc.Tags) > 0 {
-		var tags []byte
-		tags, err = bucketTags(doc.Tags)
-		b.Documents = []client.Document{{Kind: client.DocumentTagging, Content: tags}}
+	if len(doc.Tags) == 0 {
+		return b, nil
 	}
+	tags, err := bucketTags(doc.Tags)
+	b.Documents = []client.Document{{Kind: client.DocumentTagging, Content: tags}}
 	return b, err
 }
 
@@ -241,12 +241,12 @@ func (s *Service) DeleteBucket(w http.ResponseWriter, r *request.Request, on *re
 // abortUploads aborts the unfinished uploads of a bucket without objects. om checks afterwards
 // whether the bucket is empty, because an object or an upload may have been added in the meantime.
 func (s *Service) abortUploads(r *request.Request, on *request.Resource) error {
-	l, err := s.store.ListVersions(r.Context(), r.BucketRef(),
+	contents, err := s.store.ListVersions(r.Context(), r.BucketRef(),
 		client.VersionListOptions{Limit: 1, ExpectedOwner: r.ExpectedOwner(on)})
 	if err != nil {
 		return err
 	}
-	if len(l.Versions) > 0 { // the bucket cannot be deleted anyway, so its uploads stay
+	if len(contents.Versions) > 0 { // the bucket cannot be deleted anyway, so its uploads stay
 		return nil
 	}
 	o := client.UploadListOptions{Limit: request.MaxListKeys, ExpectedOwner: r.ExpectedOwner(on)}

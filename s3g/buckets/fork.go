@@ -50,8 +50,9 @@ func (s *Service) fork(w http.ResponseWriter, r *request.Request, on *request.Re
 		return err
 	}
 	o.SourceOwner = source.Owner
-	if _, err = s.store.ForkBucket(r.Context(), client.S3Bucket(name), o); err == nil {
-		w.Header().Set(forkSourceHeader, named)
+	if _, err := s.store.ForkBucket(r.Context(), client.S3Bucket(name), o); err != nil {
+		return err
 	}
-	return err
+	w.Header().Set(forkSourceHeader, named)
+	return nil
 }

@@ -83,15 +83,19 @@ func (s *Service) setDocument(w http.ResponseWriter, r *request.Request, on *req
 func (s *Service) document(r *request.Request, on *request.Resource, kind string,
 	ifMissing *s3err.Error) ([]byte, error) {
 	doc, err := s.store.GetBucketDocument(r.Context(), r.BucketRef(), kind, r.ExpectedOwner(on))
-	switch {
-	case err == nil && len(doc.Principals) > 0: // a policy that names identities of IAM, which may have changed
-		return s.access.IAM.Directory().PresentPolicy(r.Context(), doc.Content, doc.Principals)
-	case !errors.Is(err, ozerr.DocumentNotFound): // success, or another error
-		return doc.Content, err
-	case ifMissing == nil:
-		return nil, nil
+	if errors.Is(err, ozerr.DocumentNotFound) {
+		if ifMissing == nil {
+			return nil, nil
+		}
+		return nil, ifMissing.WithField("BucketName", r.Bucket)
 	}
-	return nil, ifMissing.WithField("BucketName", r.Bucket)
+	if err != nil {
+		return nil, err
+	}
+	if len(doc.Principals) > 0 { // a policy that names identities of IAM, which may have changed
+		return s.access.IAM.Directory().PresentPolicy(r.Context(), doc.Content, doc.Principals)
+	}
+	return doc.Content, nil
 }
 
 // FixedConfiguration returns the handler of GET for a configuration that is the same for all buckets.

@@ -138,7 +138,7 @@ func (k *Service) wrapForKMS(ctx context.Context, key sse.DataKey, spec Spec) (e
 	}
 	wrapped, err := k.cfg.KMS.Wrap(ctx, spec.KeyID, spec.context, key)
 	e.WrappedKey = wrapped.Ciphertext
-	e.KeyID = wrapped.KeyID
+	e.KeyID = wrapped.KeyID // Wrap names the key even if it fails
 	e.KeyChecksum = wrapped.KeyChecksum
 	if err != nil && ctx.Err() == nil { // a canceled request says nothing about Vault
 		k.noteFailedWrap(spec, e.KeyID, err)
@@ -166,7 +166,7 @@ func kmsError(err error) error {
 	return s3err.ServiceUnavailable.Wrap(err)
 }
 
-// PartEncrypter returns the encryption of a part of up.
+// PartEncrypter returns the encryption of a part of up, or nil if the upload is not encrypted.
 func (k *Service) PartEncrypter(r *request.Request, up *client.Upload) (*Encrypter, error) {
 	// The bucket got a default encryption after the upload began. om would refuse the part too, but only after its
 	// plain text is on the disks.

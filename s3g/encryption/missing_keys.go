@@ -161,6 +161,9 @@ func (k *Service) defaultKeys(ctx context.Context) []Spec {
 	next := client.ListBucketsOptions{Limit: 1000}
 	for {
 		page, more, err := k.store.ListBuckets(ctx, next)
+		if err != nil {
+			return specs
+		}
 		for _, b := range page {
 			if spec := DefaultEncryption(b); spec.Algorithm == request.AlgorithmKMS && !seen[spec.KeyID] {
 				specs = append(specs, spec)
@@ -168,7 +171,7 @@ func (k *Service) defaultKeys(ctx context.Context) []Spec {
 			}
 			next.After = b.Name
 		}
-		if err != nil || !more {
+		if !more {
 			return specs
 		}
 	}
@@ -199,7 +202,10 @@ func (k *Service) FileLacksKeys() bool { return k.fileLacksKeys.Load() }
 // watchKeyFile checks regularly, until ctx ends, whether the key file still has all keys in use. FileLacksKeys returns
 // the result.
 func (k *Service) watchKeyFile(ctx context.Context) {
-	for k.cfg.ClusterKeysFile != "" && ticks.Sleep(ctx, lookEvery) {
+	if k.cfg.ClusterKeysFile == "" {
+		return
+	}
+	for ticks.Sleep(ctx, lookEvery) {
 		// The read has its own goroutine, so that a hanging disk cannot delay the shutdown.
 		lacks := make(chan bool, 1)
 		go func() {

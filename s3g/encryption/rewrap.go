@@ -1,7 +1,6 @@
 package encryption
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,8 +51,11 @@ func (m MasterKeys) rewrapWithClusterKey(old client.DataKey) (client.DataKey, er
 	key := old
 	if old.Kind == sse.KindS3 {
 		key.Wrapped, key.KeyID = m.ClusterKeys.Wrap(plain)
-	} else if key.Wrapped, _, err = m.ClusterKeys.WrapKMS(old.KeyID, old.Context, plain); err != nil {
-		return old, err
+	} else { // SSE-KMS keeps its key id
+		key.Wrapped, _, err = m.ClusterKeys.WrapKMS(old.KeyID, old.Context, plain)
+		if err != nil {
+			return old, err
+		}
 	}
 	key.KeyChecksum = m.ClusterKeys.Checksum(key.KeyID)
 	if key.KeyID == old.KeyID && key.KeyChecksum == old.KeyChecksum {
@@ -74,8 +76,12 @@ func (m MasterKeys) rewrapInVault(ctx context.Context, old client.DataKey) (clie
 		return old, err
 	}
 	// The result replaces the only copy of the data key, so Vault must show that it can decrypt it.
-	if again, err := m.KMS.Unwrap(ctx, old.KeyID, old.Context, wrapped.Ciphertext); err != nil || again != plain {
-		return old, cmp.Or(err, errors.New("a data key has come back changed from Vault"))
+	again, err := m.KMS.Unwrap(ctx, old.KeyID, old.Context, wrapped.Ciphertext)
+	if err != nil {
+		return old, err
+	}
+	if again != plain {
+		return old, errors.New("a data key has come back changed from Vault")
 	}
 	key := old
 	key.Wrapped = wrapped.Ciphertext

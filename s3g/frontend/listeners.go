@@ -146,8 +146,8 @@ func (s *Server) listenAll() (err error) {
 	return err
 }
 
-// listen serves h on addr, over TLS if h is s.tls. It returns the address
-// of the listener.
+// listen serves h on addr, over TLS if h is s.tls. It returns the address of the listener.
+// It does nothing if addr is empty.
 func (s *Server) listen(h *http.Server, addr string, ofConsole bool) (string, error) {
 	if addr == "" {
 		return "", nil

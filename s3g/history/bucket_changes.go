@@ -39,7 +39,10 @@ func (s *Service) findBucketChanges(r *request.Request, o client.UndoOptions) (f
 	}
 	// If a bucket with this name was deleted since that time, the objects that the caller wants may be in that one.
 	deleted, err := s.Store.ListDeletedBuckets(r.Context(), r.BucketRef(), s.Access.OwnBuckets(r))
+	if err != nil {
+		return found, err
+	}
 	// The list begins with the bucket that was deleted last.
 	found.Replaced = len(deleted) > 0 && !deleted[0].History.Deleted.Before(o.At.Time)
-	return found, err
+	return found, nil
 }

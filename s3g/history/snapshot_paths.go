@@ -69,8 +69,11 @@ func (s *Service) locateListing(r *request.Request) error {
 		return nil
 	}
 	r.Folder, err = snapshotpath.Of(r.Context(), s.Store, r.BucketRef(), prefix)
-	if r.Folder.At.IsZero() { // an ordinary prefix, or an error
+	if err != nil {
 		return err
+	}
+	if r.Folder.At.IsZero() { // an ordinary prefix
+		return nil
 	}
 	useLister(r, r.Folder.List)
 	return nil

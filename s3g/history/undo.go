@@ -156,16 +156,17 @@ func (s *Service) readUndo(r *request.Request, on *request.Resource) (o client.U
 		return o, sel, s3err.InvalidRequest.With(
 			"An undo needs a time or a snapshot, and the token of its previous page.")
 	}
-	if err := cmp.Or(s.Access.Allow(r, on, authz.Undo, r.KeyRef()),
-		s.Access.Allow(r, on, "s3:ListBucket", client.KeyRef{BucketRef: r.BucketRef(), At: o.At})); err != nil {
+	undoErr := s.Access.Allow(r, on, authz.Undo, r.KeyRef())
+	listErr := s.Access.Allow(r, on, "s3:ListBucket", client.KeyRef{BucketRef: r.BucketRef(), At: o.At})
+	if err := cmp.Or(undoErr, listErr); err != nil {
 		return o, sel, err
 	}
 	if q.Has("deleted") { // the objects come from a deleted bucket with the same name
 		deleted, err := s.findDeleted(r, q.Get("deleted"))
-		if err == nil {
-			err = s.allowDeleted(r, on, deleted)
-		}
 		if err != nil {
+			return o, sel, err
+		}
+		if err := s.allowDeleted(r, on, deleted); err != nil {
 			return o, sel, err
 		}
 		o.DeletedID = deleted.ID

@@ -138,7 +138,7 @@ func (c *call) resource(action string) string {
 
 // identityARN returns the ARN of the user, group or role that the request names. The path in the request is
 // only used if the request creates the identity.
-func (c *call) identityARN(kind Kind, created bool) string {
+func (c *call) identityARN(kind Kind, createsIdentity bool) string {
 	name, err := c.nameOf(kind)
 	if err != nil {
 		return arnPrefix + "*"
@@ -147,7 +147,7 @@ func (c *call) identityARN(kind Kind, created bool) string {
 		return i.ARN()
 	}
 	path := "/"
-	if created {
+	if createsIdentity {
 		path = cmp.Or(c.Form.Get("Path"), "/")
 	}
 	return arnPrefix + string(kind) + path + name

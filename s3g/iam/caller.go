@@ -239,8 +239,8 @@ func (s *State) caller(i *Identity) *Caller {
 		c.ConditionKeys["aws:groups"] = i.Groups // of MinIO
 		// Policies can also name a user of "ozone s3" as an account, as in arn:aws:iam::alice:root. Only such a user
 		// has an id that is derived from its name.
-		owner := i.Owner != "" || i.ID == derivedID("AIDA", i.Name, idLength)
-		p.Entities = append(authz.UserEntities(i.Path, i.Name, owner), i.entity())
+		countsAsAccount := i.Owner != "" || i.ID == derivedID("AIDA", i.Name, idLength)
+		p.Entities = append(authz.UserEntities(i.Path, i.Name, countsAsAccount), i.entity())
 	} else {
 		// A role acts only through its sessions, for which the role is the parent.
 		p.Parents = []authz.Entity{entityOf(i.ARN()), i.entity()}

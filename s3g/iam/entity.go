@@ -160,10 +160,12 @@ func (i *Identity) editableCopy() *Identity {
 	if c.LastUsed == nil {
 		c.LastUsed = map[string]time.Time{}
 	}
-	if c.Inline = maps.Clone(i.Inline); c.Inline == nil {
+	c.Inline = maps.Clone(i.Inline)
+	if c.Inline == nil {
 		c.Inline = map[string]string{}
 	}
-	if c.AccessKeyDetails = maps.Clone(i.AccessKeyDetails); c.AccessKeyDetails == nil {
+	c.AccessKeyDetails = maps.Clone(i.AccessKeyDetails)
+	if c.AccessKeyDetails == nil {
 		c.AccessKeyDetails = map[string]AccessKeyDetails{}
 	}
 	return &c

@@ -110,11 +110,12 @@ func (s *Service) sessionOwner(ctx context.Context, find FindCredential, t *toke
 // has another secret than the one whose digest is in t.Proof.
 func (s *Service) sessionStarter(ctx context.Context, find FindCredential, key string, t *token) (*Caller, error) {
 	user, secret, err := s.authenticate(ctx, find, key, "", s.now())
+	if err != nil {
+		return user, err
+	}
 	// The release candidate of Mini Ozone issued tokens for roles without a proof, and these stay valid.
 	needsNoProof := t.Proof == nil && t.Kind == roleSession
 	switch {
-	case err != nil:
-		return user, err
 	case needsNoProof || hmac.Equal(t.Proof, s.sealer.proof(secret)):
 		return user, nil
 	case s.cfg.Outdated(key):

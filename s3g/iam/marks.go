@@ -178,9 +178,12 @@ type RootPasswordPast struct {
 // LookUpRootPassword returns what the store remembers of a password, before a gateway starts with that password.
 func (d *Directory) LookUpRootPassword(ctx context.Context, password string) (past RootPasswordPast, _ error) {
 	state, err := d.State(ctx, anyVersion)
-	mark, exists := state.marks[RootMark]
-	if err != nil || !exists {
+	if err != nil {
 		return past, err
+	}
+	mark, exists := state.marks[RootMark]
+	if !exists {
+		return past, nil
 	}
 	// The store knows each password only by this salted hash.
 	proof := (&rootCredentials{password: password}).proofIn(mark)

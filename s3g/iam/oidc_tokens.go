@@ -258,11 +258,13 @@ func (f *fetcher) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	f.mu.Unlock()
 	// One caller fetches while the others wait for its response. If too many wait, the rest get the last response.
-	if entry.waiting.Add(1) <= maxFetchWaits {
+	waiting := entry.waiting.Add(1)
+	if waiting <= maxFetchWaits {
 		entry.turn.Lock()
 		if now := f.now(); now.Sub(entry.tried) >= fetchEvery {
 			entry.tried = now
-			entry.last.Store(fetch(r, f.next, now, entry.last.Load()))
+			result := fetch(r, f.next, now, entry.last.Load())
+			entry.last.Store(result)
 		}
 		entry.turn.Unlock()
 	}

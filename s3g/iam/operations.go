@@ -118,14 +118,15 @@ func getAccountSummary(c *call) (fields, error) {
 	if err != nil {
 		return nil, err
 	}
-	var b fields
-	for _, e := range (fields{
+	summary := fields{
 		{"Users", len(users)}, {"Groups", len(c.state.All(Group))}, {"Roles", len(c.state.All(Role))},
 		{"Policies", len(c.state.policies)}, {"Providers", len(c.state.providers)}, {"UsersQuota", maxEntities},
 		{"GroupsQuota", maxEntities}, {"RolesQuota", maxEntities}, {"PoliciesQuota", maxEntities},
 		{"AccessKeysPerUserQuota", maxKeys}, {"GroupsPerUserQuota", maxGroups}, {"VersionsPerPolicyQuota", maxVersions},
-	}) {
-		b = append(b, field{"entry", fields{{"key", e.name}, {"value", e.value}}})
 	}
-	return fields{{"SummaryMap", b}}, nil
+	var entries fields
+	for _, e := range summary {
+		entries = append(entries, field{"entry", fields{{"key", e.name}, {"value", e.value}}})
+	}
+	return fields{{"SummaryMap", entries}}, nil
 }

@@ -48,6 +48,7 @@ const unverifiedPrefix = "unverified:"
 
 // nameIn returns the name of a person in the claims of a token, or "".
 func nameIn(claims map[string]any) string {
+	// isUnverified alone would accept an address about which the provider says nothing.
 	isVerified := claims["email_verified"] != nil && !isUnverified(claims, "email")
 	if email, _ := claims["email"].(string); isVerified && isReadableName(email) {
 		return email

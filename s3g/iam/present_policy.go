@@ -90,8 +90,12 @@ func (d *Directory) withPresentNames(
 		if !isBound {
 			return value, nil
 		}
-		if meantNow, err := d.resolve(ctx, s, named); err != nil || meantNow == entity {
+		meantNow, err := d.resolve(ctx, s, named)
+		if err != nil {
 			return value, err
+		}
+		if meantNow == entity {
+			return value, nil
 		}
 		// The name no longer means the entity. Show the new ARN of a renamed user, or else the unique id.
 		arn := s.userARN(entity)       // roles cannot be renamed
@@ -99,7 +103,8 @@ func (d *Directory) withPresentNames(
 		growth := len(quoted) - len(`""`) - len(value)
 		if renamed, isValid := authz.NamedEntity(key, arn); isValid && growth <= spare {
 			// The new ARN is shown only if storing it would name the same entity again.
-			if meantNow, err := d.resolve(ctx, s, renamed); err != nil || meantNow == entity {
+			meantByARN, err := d.resolve(ctx, s, renamed)
+			if err != nil || meantByARN == entity {
 				spare -= growth
 				return arn, err
 			}

@@ -43,8 +43,8 @@ func (t *providerTrouble) noteExchange(err error, now time.Time) {
 	if r, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
 		status := r.Response.StatusCode
 		// invalid_client and unauthorized_client mean that the gateway's client id or secret is wrong.
-		ofClient := status == http.StatusUnauthorized || strings.HasSuffix(r.ErrorCode, "_client")
-		if !ofClient && status < http.StatusInternalServerError {
+		refusesGateway := status == http.StatusUnauthorized || strings.HasSuffix(r.ErrorCode, "_client")
+		if !refusesGateway && status < http.StatusInternalServerError {
 			return
 		}
 	}
@@ -84,8 +84,11 @@ func (s *Service) CheckSignOn(ctx context.Context) {
 // readSignOnProvider returns an error if the configuration or the keys of the provider cannot be fetched.
 func (s *Service) readSignOnProvider(ctx context.Context) error {
 	p, err := s.signOnProvider(ctx)
-	if p == nil {
+	if err != nil {
 		return err
+	}
+	if p == nil { // single sign-on is not configured
+		return nil
 	}
 	discovered, err := s.oidc.discover(ctx, p)
 	if err != nil {

@@ -239,7 +239,7 @@ func numberBetween(text string, least, most int) (int, bool) {
 	return n, least <= n && n <= most
 }
 
-// pageOf is page for a list of n items, of which it only computes those that it returns.
+// pageOf returns the requested page of a list of n items. It calls item only for those on that page.
 func (c *call) pageOf(name string, n int, item func(i int) fields) (fields, error) {
 	start := 0
 	limit := 100 // AWS's default

@@ -55,12 +55,15 @@ func New(store Store, cfg Config, credential FindCredential) (*Service, error) {
 		dir.changed = cfg.Changed
 	}
 	sealer, err := newSealer(cfg.SessionKey)
+	if err != nil {
+		return nil, err
+	}
 	oidc := newVerifier(cfg.Now, authorities.Transport(cfg.Authorities))
 	s := &Service{cfg: cfg, dir: dir, credential: credential, sealer: sealer, oidc: oidc, now: cfg.Now}
 	s.started = cfg.Now().Truncate(time.Second)
 	// Each later state inherits the root credentials from this first, empty one.
 	dir.state.Load().root = &rootCredentials{name: cfg.RootAccessKey, password: cfg.RootSecretKey}
-	return s, err
+	return s, nil
 }
 
 // IsRoot reports whether an access key is that of the root credentials.

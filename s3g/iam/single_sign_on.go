@@ -46,15 +46,15 @@ const (
 
 // Validate returns an error that describes the first invalid setting. secure is the mode of the gateway.
 func (s *SingleSignOn) Validate(secure bool) error {
-	redirectPath, _ := webPath(s.RedirectURI)
-	configPath, ok := webPath(s.ConfigURL)
+	redirectPath, _ := webPath(s.RedirectURI) // "" for an invalid URI
+	configPath, isConfigURLValid := webPath(s.ConfigURL)
 	hasClient := s.ClientID != "" || s.ClientSecret != ""
 	switch {
 	case s.ConfigURL == "" && !hasClient: // single sign-on is off
 		return nil
 	case !secure:
 		return errors.New("single sign-on needs secure mode (ozone.security.enabled)")
-	case !ok || !strings.HasSuffix(configPath, discoveryPath):
+	case !isConfigURLValid || !strings.HasSuffix(configPath, discoveryPath):
 		return errors.New("single sign-on needs a config URL of the form https://HOST/PATH" + discoveryPath)
 	case s.ClientID == "":
 		return errors.New("single sign-on needs a client id")
@@ -152,7 +152,8 @@ func (s *State) checkNoDenyMissed(claims map[string]any, claim string, granted [
 		if !p.parsed.HasDeny() || !strings.Contains(mentioned, looseSpelling(name)) {
 			continue
 		}
-		if s.attachable(name) == nil || !slices.Contains(granted, p.ARN()) {
+		getsPolicy := s.attachable(name) != nil && slices.Contains(granted, p.ARN())
+		if !getsPolicy {
 			return accessDenied("The claim %q may mean the policy %q, which has a Deny, "+
 				"but a comma, a slash or a space makes the name unclear.", claim, name)
 		}

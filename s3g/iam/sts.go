@@ -223,7 +223,7 @@ func assumeRole(c *call) (fields, error) {
 	if err := c.requireSigned(); err != nil {
 		return nil, err
 	}
-	// As on AWS: roles that trust everybody would lift the limits of the session.
+	// Such a session could escape its limits through a role that trusts everybody. AWS refuses it too.
 	if c.Caller.isFederated() || c.Caller.isSignOn() {
 		return nil, accessDenied("Cannot call AssumeRole with the credentials of a federated session.")
 	}
@@ -232,13 +232,13 @@ func assumeRole(c *call) (fields, error) {
 	if !strings.HasPrefix(arn, "arn:aws") || strings.HasPrefix(arn, "arn:aws:s3:") {
 		return c.assumeSelf()
 	}
-	most := maxRoleSession
+	maxDuration := maxRoleSession
 	if c.Caller.Temporary {
-		most = defaultSession // AWS's limit for chains of roles
+		maxDuration = defaultSession // AWS's limit for chains of roles
 	}
 	q := c.question(c.Action, arn)
 	q.Principal = c.Caller.principal() // trust policies can name users without a document
-	return c.roleSession(q, most, &token{WebIdentity: c.Caller.WebIdentity})
+	return c.roleSession(q, maxDuration, &token{WebIdentity: c.Caller.WebIdentity})
 }
 
 // assumeSelf begins a session of the caller. That needs no Allow, but a Deny applies. The resource is the caller.
@@ -403,8 +403,11 @@ func (c *call) authenticateWebIdentity(provider *Provider, raw string) error {
 		return accessDenied("An administrator of this store has locked you out.")
 	}
 	tags, err := tagsOf(claims)
+	if err != nil {
+		return err
+	}
 	c.web = &webIdentity{id, claims, tags}
-	return err
+	return nil
 }
 
 // webQuestion returns the question whether the trust policy of a role allows the user of an identity

@@ -86,10 +86,11 @@ func (s *Service) extendObject(h http.Header, r *request.Request, on *request.Re
 		options.Storage.Replication = o.Replication
 	}
 	options.Finish = func(int64) (_ client.Digests, err error) {
-		if digests, err = encrypter.Digests(body); err == nil {
-			err = s.allowAppendNow(r, on)
+		digests, err = encrypter.Digests(body) // kept for the response headers
+		if err != nil {
+			return digests, err
 		}
-		return digests, err
+		return digests, s.allowAppendNow(r, on)
 	}
 	extended, err := s.Store.PutObject(r.Context(), r.KeyRef(), encrypter.Reader(body), options)
 	if err != nil {

@@ -336,11 +336,14 @@ func (s *Service) rewrapped(r *request.Request, e *client.Encryption, customer *
 		return nil, err
 	}
 	out, err := s.Encryption.Wrap(r.Context(), key, spec)
+	if err != nil {
+		return nil, err
+	}
 	// The encrypted bytes stay as they are, and so must their format.
 	out.Chunk = e.Chunk
 	out.Overhead = e.Overhead
 	out.Salt = e.Salt
-	return &out, err
+	return &out, nil
 }
 
 // copyBytes writes the bytes of from as a new object.
@@ -366,10 +369,13 @@ func (s *Service) copyBytes(r *request.Request, from *client.Object, customer *e
 		Encryption: encrypter.Encryption(),
 		Finish:     func(int64) (client.Digests, error) { return encrypter.Digests(body) },
 	})
+	if err != nil {
+		return client.Object{}, err
+	}
 	if from.Bucket.Versioning != "" {
 		obj.SourceVersionID = request.VersionName(from.VersionID)
 	}
-	return obj, err
+	return obj, nil
 }
 
 // overwritten reports whether src is no longer the version from.

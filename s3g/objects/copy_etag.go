@@ -20,9 +20,15 @@ func (s *Service) hasUntrustedETag(r *request.Request, from *client.Object) (boo
 			return false, err
 		}
 		etag, err := client.ETagOfParts(parts)
+		if err != nil {
+			return false, err
+		}
 		// If the ETags of the parts were imported too, an ETag that is computed from them proves nothing.
-		return etag != from.ETag || parts[0].ForeignETag, err
+		return etag != from.ETag || parts[0].ForeignETag, nil
 	}
 	digests, err := s.digestSource(r, from, nil, "") // no customer key, and no checksum besides the MD5
-	return digests.ETag != from.ETag, err
+	if err != nil {
+		return false, err
+	}
+	return digests.ETag != from.ETag, nil
 }

@@ -33,7 +33,7 @@ func (s *Service) addDefaultChecksum(ctx context.Context, ref client.UploadRef, 
 	}
 	var parts []client.Part
 	after := 0
-	for more := true; more; {
+	for {
 		page, err := s.Store.ListParts(ctx, ref, after, request.MaxListKeys)
 		if errors.Is(err, ozerr.NoSuchUpload) {
 			return nil
@@ -49,7 +49,9 @@ func (s *Service) addDefaultChecksum(ctx context.Context, ref client.UploadRef, 
 			}
 			after = p.Number
 		}
-		more = page.Truncated
+		if !page.Truncated {
+			break
+		}
 	}
 	if len(listed) == 0 { // every listed part was found
 		o.Computed = client.JoinChecksums(request.DefaultChecksum, parts)

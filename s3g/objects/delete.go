@@ -143,14 +143,16 @@ func parseDeleteEntry(o s3xml.ObjectIdentifier) (client.DeleteKey, *s3err.Error)
 		return key, s3err.InvalidArgument
 	}
 	if o.ETag != nil {
-		if key.Condition.IfMatch = request.Etags([]string{*o.ETag}); len(key.Condition.IfMatch) != 1 {
+		key.Condition.IfMatch = request.Etags([]string{*o.ETag})
+		if len(key.Condition.IfMatch) != 1 {
 			return key, s3err.InvalidArgument
 		}
 	}
 	key.Condition.IfSize = o.Size
 	if o.LastModifiedTime != nil {
 		var ok bool
-		if key.Condition.IfModified, ok = request.ConditionTime(*o.LastModifiedTime); !ok {
+		key.Condition.IfModified, ok = request.ConditionTime(*o.LastModifiedTime)
+		if !ok {
 			return key, s3err.InvalidArgument
 		}
 	}

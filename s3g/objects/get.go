@@ -94,7 +94,9 @@ func (s *Service) openObject(w http.ResponseWriter, r *request.Request,
 	}
 	v.key = key
 	setObjectHeaders(h, &o)
-	if err := cmp.Or(s.setLockHeaders(h, r, on, &o), s.setTagsHeader(h, r, on, &o)); err != nil {
+	lockErr := s.setLockHeaders(h, r, on, &o)
+	tagsErr := s.setTagsHeader(h, r, on, &o)
+	if err := cmp.Or(lockErr, tagsErr); err != nil {
 		return o, v, err
 	}
 	readsCurrentVersion := r.Query.Get("versionId") == "" && r.Folder.At.IsZero()
@@ -164,14 +166,15 @@ func (s *Service) setTagsHeader(h http.Header, r *request.Request, on *request.R
 		return nil
 	}
 	may, err := s.Access.MayRead(r, on, "s3:GetObjectTagging", o.Bucket, o)
-	if may {
-		tags := url.Values{}
-		for name, value := range o.Meta.Tags {
-			tags.Set(name, value)
-		}
-		h["X-Amz-Tagging"] = []string{tags.Encode()}
+	if err != nil || !may {
+		return err
 	}
-	return err
+	tags := url.Values{}
+	for name, value := range o.Meta.Tags {
+		tags.Set(name, value)
+	}
+	h["X-Amz-Tagging"] = []string{tags.Encode()}
+	return nil
 }
 
 var binaryType = []string{request.DefaultContentType}

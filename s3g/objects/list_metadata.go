@@ -34,14 +34,18 @@ func (s *Service) listedMetadata(r *request.Request, on *request.Resource, b cli
 	if len(o.Meta.Tags) == 0 {
 		return m, nil
 	}
-	if readable, err = s.Access.MayRead(r, on, "s3:GetObjectTagging", b, o); readable {
+	tagsReadable, err := s.Access.MayRead(r, on, "s3:GetObjectTagging", b, o)
+	if err != nil {
+		return m, err
+	}
+	if tagsReadable {
 		tags := url.Values{}
 		for name, value := range o.Meta.Tags {
 			tags.Set(name, value)
 		}
 		m.UserTags = tags.Encode()
 	}
-	return m, err
+	return m, nil
 }
 
 // metadataHeaders returns the headers that HeadObject would return for m, as XML elements. Names

@@ -117,8 +117,11 @@ func selectView(r *request.Request, o *client.Object) (view, error) {
 		return all, nil
 	}
 	s, ok, err := parseRange(header, o.Size)
-	if !ok || err != nil { // as on AWS, a header that is not one range of bytes is ignored
+	if err != nil {
 		return all, err
+	}
+	if !ok { // as on AWS, a header that is not one range of bytes is ignored
+		return all, nil
 	}
 	return view{span: s, status: http.StatusPartialContent}, nil
 }

@@ -109,11 +109,11 @@ func (d *digester) bufferForLanes(p []byte) {
 			d.buffer = laneBuffers.Get().(*laneBuffer)
 			d.buffer.hold() // keeps the buffer out of the pool until flushBuffer has passed it on
 		}
-		c := d.buffer
-		n := min(len(p), copySize-len(c.bytes))
-		c.bytes = append(c.bytes, p[:n]...)
+		buffer := d.buffer
+		n := min(len(p), copySize-len(buffer.bytes))
+		buffer.bytes = append(buffer.bytes, p[:n]...)
 		p = p[n:]
-		if len(c.bytes) == copySize {
+		if len(buffer.bytes) == copySize {
 			d.flushBuffer()
 		}
 	}

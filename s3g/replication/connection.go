@@ -179,18 +179,24 @@ func (s *sender) awaitTarget(ctx context.Context, began time.Time, cause error) 
 
 // watchTarget probes the target until ctx ends, so that an outage is noticed even if there is nothing to send.
 func (s *sender) watchTarget(ctx context.Context) {
-	for ok := true; ok; ok = ticks.Sleep(ctx, probeEvery) {
-		began := time.Now()
-		err := s.probe(ctx, http.MethodHead, nil)
-		if err == nil || ctx.Err() != nil {
-			continue
-		}
-		// The target has answered with an error, but a response to HEAD has no body. A GET brings the explanation.
-		if s3client.Status(err) != 0 {
-			err = s.probe(ctx, http.MethodGet, url.Values{"max-keys": {"1"}})
-		}
-		s.awaitTarget(ctx, began, err) // records the outage, and returns when it is over
+	s.checkForOutage(ctx)
+	for ticks.Sleep(ctx, probeEvery) {
+		s.checkForOutage(ctx)
 	}
+}
+
+// checkForOutage probes the target. If it finds an outage, it records it, and returns when it is over.
+func (s *sender) checkForOutage(ctx context.Context) {
+	began := time.Now()
+	err := s.probe(ctx, http.MethodHead, nil)
+	if err == nil || ctx.Err() != nil {
+		return
+	}
+	// The target has answered with an error, but a response to HEAD has no body. A GET brings the explanation.
+	if s3client.Status(err) != 0 {
+		err = s.probe(ctx, http.MethodGet, url.Values{"max-keys": {"1"}})
+	}
+	s.awaitTarget(ctx, began, err)
 }
 
 // probe sends a request for the bucket of the target.

@@ -68,13 +68,16 @@ func (s Operations) PutBucketReplication(w http.ResponseWriter, r *request.Reque
 // DeleteBucketReplication handles DELETE ?replication. The targets stay registered.
 func (s Operations) DeleteBucketReplication(w http.ResponseWriter, r *request.Request, _ client.Bucket) error {
 	b, err := s.Store.GetBucket(r.Context(), r.BucketRef(), anyOwner)
-	// Without a replication document, there is nothing to delete. Setting no document and no rules deletes both.
-	if err == nil && b.Documents[client.DocumentReplication] != 0 {
-		err = s.Store.SetReplicationRules(r.Context(), r.BucketRef(), nil, nil, b.Owner)
-	}
 	if err != nil {
 		return err
-	} else if strings.Contains(r.UserAgent(), "minio-go/") { // it takes AWS's 204 for an error
+	}
+	if hasDocument := b.Documents[client.DocumentReplication] != 0; hasDocument {
+		// Setting no document and no rules deletes both.
+		if err := s.Store.SetReplicationRules(r.Context(), r.BucketRef(), nil, nil, b.Owner); err != nil {
+			return err
+		}
+	}
+	if strings.Contains(r.UserAgent(), "minio-go/") { // it takes AWS's 204 for an error
 		return request.WriteEmpty(w)
 	}
 	return request.WriteNoContent(w)
@@ -190,21 +193,26 @@ func (s Operations) ChangeTargets(w http.ResponseWriter, r *request.Request, on 
 	if err := request.ReadJSON(r, &in); err != nil {
 		return err
 	}
-	var t client.Target
 	targets, err := s.Store.ListTargets(r.Context(), r.BucketRef())
 	if err != nil {
 		return err
 	}
 	if in.Remove != "" {
-		if t, err = Find(targets, in.Remove); err == nil {
-			err = Remove(r.Context(), s.Store, t)
+		t, err := Find(targets, in.Remove)
+		if err != nil {
+			return err
 		}
-	} else {
-		if t, err = s.Service.Register(r.Context(), s.Store, r.BucketRef(), 0, in.TargetAddress); err == nil {
-			err = AddRule(r.Context(), s.Store, t, in.RuleOptions)
+		if err := Remove(r.Context(), s.Store, t); err != nil {
+			return err
 		}
+		return request.WriteJSON(w, struct{}{})
 	}
+	const noTargetID = 0
+	t, err := s.Service.Register(r.Context(), s.Store, r.BucketRef(), noTargetID, in.TargetAddress)
 	if err != nil {
+		return err
+	}
+	if err := AddRule(r.Context(), s.Store, t, in.RuleOptions); err != nil {
 		return err
 	}
 	return request.WriteJSON(w, struct{}{})

@@ -101,7 +101,8 @@ func (q *queue) step(ctx context.Context) (more bool, err error) {
 	hasCapacity := q.waiting.inProgress < maxInProgress
 	smallBacklog := hasCapacity && t.Waiting < maxInProgress
 	scan := t.Scanning && smallBacklog // the scan of existing objects adds to the backlog
-	if more, err = q.reportResults(ctx, scan); err != nil {
+	moreResults, err := q.reportResults(ctx, scan)
+	if err != nil {
 		return false, err
 	}
 	fetched, err := q.fetchWaiting(ctx, hasCapacity)
@@ -109,7 +110,7 @@ func (q *queue) step(ctx context.Context) (more bool, err error) {
 		return false, err
 	}
 	retried, err := q.retryFailed(ctx)
-	moreToFinish := more || scan
+	moreToFinish := moreResults || scan
 	moreToFetch := fetched == page || retried == page // a full page may not be the last
 	return moreToFinish || moreToFetch, err
 }

@@ -59,7 +59,8 @@ func Register(ctx context.Context, store Store, ref client.BucketRef, id uint64,
 			return client.Target{}, unusable(a, answer.Failure)
 		case answer.Done:
 			return store.SetTarget(ctx, ref, id, answer.Address)
-		case !ticks.Sleep(ctx, busyPause):
+		}
+		if !ticks.Sleep(ctx, busyPause) {
 			return client.Target{}, ctx.Err()
 		}
 	}

@@ -112,7 +112,8 @@ func parseRules(doc []byte, targets []client.Target) (rules []client.Replication
 	var c Configuration
 	if err := s3xml.Unmarshal(doc, &c); err != nil {
 		return nil, err
-	} else if len(c.Rules) == 0 || len(c.Rules) > 1000 {
+	}
+	if len(c.Rules) == 0 || len(c.Rules) > 1000 {
 		return nil, s3err.MalformedXML.With("A replication configuration has 1 to 1000 rules.")
 	}
 	slices.SortStableFunc(c.Rules, func(a, b rule) int { return cmp.Compare(b.Priority, a.Priority) })

@@ -166,19 +166,20 @@ func (v *version) sendObject(ctx context.Context, change client.Unsent) (sent in
 
 // sendContent copies the version to the target, and returns the number of bytes sent. A refusal is no error if the
 // target already has the copy.
-func (v *version) sendContent(ctx context.Context) (sent int64, err error) {
-	if err = v.copy(ctx); err == nil {
+func (v *version) sendContent(ctx context.Context) (sent int64, _ error) {
+	copyErr := v.copy(ctx)
+	if copyErr == nil {
 		return v.Size, nil
 	}
 	// An earlier attempt may have succeeded. MinIO does not replace a version, and a lock may forbid it.
-	status := s3client.Status(err)
+	status := s3client.Status(copyErr)
 	mayExist := status == http.StatusPreconditionFailed || status == http.StatusForbidden
 	if v.ID != "" && mayExist {
 		if remote, err := v.remote.Head(ctx, v.Version); err == nil && v.isCopy(remote) {
 			return 0, v.sendAttributes(ctx, remote)
 		}
 	}
-	return 0, err
+	return 0, copyErr
 }
 
 // repairCopy reads a copy, and sends the version again if the target has lost the content. An object with another ETag

@@ -1,7 +1,6 @@
 package replication
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/x509"
@@ -36,17 +35,21 @@ const probeTimeout = 20 * time.Second
 // connect returns a client of a target. transport nil means the network.
 func connect(a client.TargetAddress, trusted *x509.CertPool, transport http.RoundTripper) (*s3client.Client, error) {
 	// a.Path says whether URLs have the bucket in the path ("on") or in the host name ("off").
-	lookup, ok := map[string]minio.BucketLookupType{"on": minio.BucketLookupPath, "off": minio.BucketLookupDNS}[a.Path]
-	if !ok {
-		lookup = minio.BucketLookupAuto
+	lookup := minio.BucketLookupAuto
+	switch a.Path {
+	case "on":
+		lookup = minio.BucketLookupPath
+	case "off":
+		lookup = minio.BucketLookupDNS
 	}
 	c, err := s3client.New(s3client.Endpoint{URL: a.URL, AccessKey: a.AccessKey, SecretKey: a.Secret, Region: a.Region,
 		Authorities: trusted, Transport: transport}, lookup, maxRequests)
-	// Redirects are not followed, because an administrator has chosen this address and no other.
-	if err == nil {
-		c.HTTP.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	if err != nil {
+		return c, err
 	}
-	return c, err
+	// Redirects are not followed, because an administrator has chosen this address and no other.
+	c.HTTP.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	return c, nil
 }
 
 // RuleOptions describe the rule that AddRule adds. It also covers existing objects.
@@ -99,6 +102,9 @@ func readRules(ctx context.Context, store Store, ref client.BucketRef) (c Config
 		return c, err
 	}
 	targets, err := store.ListTargets(ctx, ref)
+	if err != nil {
+		return c, err
+	}
 	// An ARN in AWS's format becomes ambiguous if a target with the same bucket name is added, so use the oldest match.
 	for i, r := range c.Rules {
 		isNamed := func(t client.Target) bool { return r.Destination.Bucket == "arn:aws:s3:::"+t.Bucket }
@@ -106,7 +112,7 @@ func readRules(ctx context.Context, store Store, ref client.BucketRef) (c Config
 			c.Rules[i].Destination.Bucket = ARN(targets[at])
 		}
 	}
-	return c, err
+	return c, nil
 }
 
 // editRules replaces the replication rules of t's source bucket with the result of edit. edit gets the rules of all
@@ -123,7 +129,10 @@ func editRules(ctx context.Context, store Store, t client.Target,
 		return store.SetReplicationRules(ctx, t.Source, nil, nil, anyOwner)
 	}
 	content, err := xml.Marshal(c)
-	return cmp.Or(err, setRules(ctx, store, t.Source, content, anyOwner))
+	if err != nil {
+		return err
+	}
+	return setRules(ctx, store, t.Source, content, anyOwner)
 }
 
 // setRules replaces the rules of a bucket by those in a document.
@@ -211,7 +220,8 @@ func Backlog(ctx context.Context, store Store, t client.Target, waiting bool) it
 // CheckSender returns an error if the gateway cannot send to a target. The gateway's report in t.Trouble may be about
 // an outage that has just ended. So CheckSender polls until the report goes away, or two probes have had their time.
 func CheckSender(ctx context.Context, store Store, t client.Target) error {
-	for began := time.Now(); ; {
+	began := time.Now()
+	for {
 		all, err := store.ListTargets(ctx, t.Source)
 		if err != nil {
 			return err
@@ -225,7 +235,8 @@ func CheckSender(ctx context.Context, store Store, t client.Target) error {
 		// longestPause is the longest time between two of the gateway's probes of the target.
 		case time.Since(began) > 2*longestPause:
 			return ozerr.New(ozerr.Unavailable, "the server can send nothing to %s/%s: %s", t.URL, t.Bucket, t.Trouble)
-		case !ticks.Sleep(ctx, idlePause):
+		}
+		if !ticks.Sleep(ctx, idlePause) {
 			return ctx.Err()
 		}
 	}

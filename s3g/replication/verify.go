@@ -69,16 +69,20 @@ func Verify(ctx context.Context, source Source, t client.Target, trusted *x509.C
 
 // walkSource looks for versions that the target lacks.
 func (v *verifier) walkSource(ctx context.Context) error {
-	for next := (client.VersionListOptions{Prefix: v.target.Prefix(), Limit: page}); ; {
+	next := client.VersionListOptions{Prefix: v.target.Prefix(), Limit: page}
+	for {
 		list, err := v.source.ListVersions(ctx, v.target.Source, next)
+		if err != nil {
+			return err
+		}
 		for _, o := range list.Versions {
 			isCurrentObject := o.Latest && !o.DeleteMarker
 			if v.target.Versions || isCurrentObject {
 				v.startCheck(ctx, v.checkCopy, o.Key, o.VersionID)
 			}
 		}
-		if err != nil || !list.Truncated {
-			return err
+		if !list.Truncated {
+			return nil
 		}
 		next.AfterKey = list.NextKey
 		next.AfterVersion = list.NextVersion

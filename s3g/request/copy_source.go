@@ -29,8 +29,8 @@ func CopySource(h http.Header) (client.KeyRef, error) {
 			return client.KeyRef{}, err
 		}
 	}
-	// As on AWS, "+" means a space, on which goofys relies. Only geesefs means a plus by it, as on MinIO, and could
-	// otherwise not rename files with a plus in their name.
+	// As on AWS, "+" means a space, and goofys relies on that. But geesefs expects a literal plus, as on MinIO.
+	// Without this exception, it could not rename files with a plus in their name.
 	if strings.HasPrefix(h.Get("User-Agent"), "GeeseFS/") {
 		source = strings.ReplaceAll(source, "+", "%2B")
 	}

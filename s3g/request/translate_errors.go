@@ -103,7 +103,8 @@ func needsExplanation(e *s3err.Error) bool {
 	return false
 }
 
-// addResourceFields adds the XML elements that name the resource, as AWS does.
+// addResourceFields adds the XML elements that name the resource, as AWS does. For NoObjectLock, it adapts the message
+// to the operation instead.
 func addResourceFields(r *Request, e *s3err.Error) *s3err.Error {
 	if len(e.Fields) > 0 {
 		return e

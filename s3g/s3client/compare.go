@@ -15,9 +15,9 @@ func (v Version) SameContent(other Version) bool {
 	return v.Marker == other.Marker && sameBytes
 }
 
-// FixedDifferences names, in lower case, the fixed properties in which a copy is not like the original v. The copy may
-// have a content type, a checksum or an encryption that the original lacks, because its store or bucket adds them.
-// other is the copy. Fixed properties are those that cannot change after a write, such as content headers and metadata.
+// FixedDifferences compares v with its copy, other. It returns the lower-case names of the fixed properties that
+// differ. Fixed properties cannot change after a write, such as content headers and metadata. The copy may have a
+// content type, a checksum or an encryption that v lacks, because its store or bucket adds them.
 func (v Version) FixedDifferences(other Version) (names []string) {
 	all := http.Header{}
 	maps.Copy(all, other.Fixed)

@@ -45,7 +45,8 @@ func (s *Client) Begin(ctx context.Context, v Version) (*Upload, error) {
 	}
 	u := &Upload{Header: resp.Header, store: s, version: v}
 	// The document in the response has the id of the upload.
-	return u, errors.Join(xml.NewDecoder(io.LimitReader(resp.Body, maxDocument)).Decode(u), resp.Body.Close())
+	err = xml.NewDecoder(io.LimitReader(resp.Body, maxDocument)).Decode(u)
+	return u, errors.Join(err, resp.Body.Close())
 }
 
 // PutParts sends count parts, atOnce of them at a time. For each index, the function content opens the bytes of that

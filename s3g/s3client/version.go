@@ -138,7 +138,7 @@ func (s *Client) Head(ctx context.Context, v Version) (Version, error) {
 		r.Header.Set("X-Amz-Checksum-Mode", "ENABLED")
 	}
 	h, err := s.Send(ctx, r)
-	found := v.DescribedBy(h)
+	found := v.DescribedBy(h)                                     // Send returns the headers of an error response too
 	if v.ID != "" && Status(err) == http.StatusMethodNotAllowed { // S3's answer for a delete marker
 		found.Marker = true
 		err = nil
@@ -162,10 +162,12 @@ func (s *Client) ReadTags(ctx context.Context, v Version) (map[string]string, er
 	}
 	defer func() { _ = resp.Body.Close() }()
 	var doc tagging
-	err = xml.NewDecoder(io.LimitReader(resp.Body, maxDocument)).Decode(&doc)
+	if err := xml.NewDecoder(io.LimitReader(resp.Body, maxDocument)).Decode(&doc); err != nil {
+		return nil, err
+	}
 	tags := map[string]string{}
 	for _, t := range doc.TagSet.Tag {
 		tags[t.Key] = t.Value
 	}
-	return tags, err
+	return tags, nil
 }

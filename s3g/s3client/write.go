@@ -55,7 +55,8 @@ func (b Body) addTo(r *Request) {
 // changeRequest returns a request that changes a version, or one of its documents, such as "tagging".
 func (s *Client) changeRequest(v Version, method, document string) Request {
 	r := v.Request(method, document)
-	// The first header, MinIO's, and the second, ours, keep the store from replicating the change any further.
+	// The store must not replicate the change any further. ReplicationHeader says so to MinIO, and ReplicaHeader to a
+	// store of ours.
 	if s.Replicates {
 		r.Header.Set(api.ReplicationHeader, "true")
 		r.Header.Set(api.ReplicaHeader, "true")

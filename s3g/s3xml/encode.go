@@ -217,8 +217,8 @@ func appendAttributes(b []byte, v reflect.Value) []byte {
 	p := planOf(v.Type())
 	for i := range p.fields {
 		if f := &p.fields[i]; f.attr {
-			space, name, _ := strings.Cut(f.name, " ")
-			b = append(b, ` xmlns:xsi="`+space+`" xsi:`+name+`="`...)
+			namespace, name, _ := strings.Cut(f.name, " ") // the struct tag is "NAMESPACE NAME,attr"
+			b = append(b, ` xmlns:xsi="`+namespace+`" xsi:`+name+`="`...)
 			b = appendEscaped(b, v.Field(f.index).String())
 			b = append(b, '"')
 		}

@@ -13,15 +13,14 @@ import (
 // like Date, in one of HTTP's formats with any time zone. As on AWS, a date before 1970 counts as
 // missing.
 func requestDate(h http.Header) (time.Time, error) {
-	for _, name := range [...]string{"X-Amz-Date", "Date"} {
-		v := h.Get(name)
-		if v == "" {
-			continue
-		}
+	v := h.Get("X-Amz-Date")
+	if v == "" { // Date makes up for a missing X-Amz-Date, but not for an invalid one
+		v = h.Get("Date")
+	}
+	if v != "" {
 		if t, ok := parseDate(v); ok && t.Unix() >= 0 {
 			return t.UTC(), nil
 		}
-		break // Date does not make up for an invalid X-Amz-Date
 	}
 	return time.Time{}, s3err.AccessDenied.With("AWS authentication requires a valid Date or x-amz-date header")
 }

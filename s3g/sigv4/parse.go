@@ -177,7 +177,8 @@ func parseHeaderV4(r *http.Request, rest string, a Auth, now time.Time) (Auth, e
 			a.Scope.Date, day)
 	}
 	// Requests to IAM and STS may omit the header, because the gateway has hashed their body itself.
-	if a.PayloadHash = cmp.Or(r.Header.Get("X-Amz-Content-Sha256"), a.bodyHash); a.PayloadHash == "" {
+	a.PayloadHash = cmp.Or(r.Header.Get("X-Amz-Content-Sha256"), a.bodyHash)
+	if a.PayloadHash == "" {
 		return Auth{}, s3err.InvalidRequest.With("Missing required header for this request: x-amz-content-sha256")
 	}
 	return a, nil

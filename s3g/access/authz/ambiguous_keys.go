@@ -89,7 +89,7 @@ func (s *statement) matchesReadings(q *Question, n int, readings [][]string) boo
 	withLaterKeys.ambiguousKeys = s.ambiguousKeys[n+1:]
 	for _, values := range readings {
 		withReading.ConditionKeys = changedKeys{q.ConditionKeys, s.ambiguousKeys[n].name, values}
-		matches, _ := withLaterKeys.matches(&withReading)
+		matches, _ := withLaterKeys.matches(&withReading) // the second result only says how the caller is named
 		if s.allow && !matches {
 			return false
 		}

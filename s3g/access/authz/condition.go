@@ -238,8 +238,9 @@ func (c *condition) accepts(v string, q *Question, allow bool) bool {
 
 func isBool(v string) bool { return strings.EqualFold(v, "true") || strings.EqualFold(v, "false") }
 
-// compared returns the operator that compares parsed values. is says which results of compare meet the condition.
-func compared[T any](parse func(string) (T, bool), compare func(request, policy T) int, is func(c int) bool) operator {
+// compared returns the operator that compares parsed values. accepts says which results of compare meet the condition.
+func compared[T any](parse func(string) (T, bool), compare func(request, policy T) int,
+	accepts func(c int) bool) operator {
 	return operator{
 		check: func(v string) bool { _, ok := parse(v); return ok },
 		test: func(policy, request string) bool {
@@ -248,7 +249,7 @@ func compared[T any](parse func(string) (T, bool), compare func(request, policy 
 			if !policyOK || !requestOK {
 				return false
 			}
-			return is(compare(inRequest, inPolicy))
+			return accepts(compare(inRequest, inPolicy))
 		},
 	}
 }

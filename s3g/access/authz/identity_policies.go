@@ -118,10 +118,10 @@ func (q *Question) Possible() bool {
 	}
 	return slices.ContainsFunc(q.Principal.Policies, func(a Attached) bool {
 		return slices.ContainsFunc(a.statements, func(s statement) bool {
-			// s is a copy, of which only the actions are left to match.
+			// Match the actions only. s is a copy, so the policy does not change.
 			s.resources = nil
 			s.conditions = nil
-			matches, _ := s.matches(q)
+			matches, _ := s.matches(q) // how it names the caller does not matter
 			return s.allow && matches
 		})
 	})

@@ -178,7 +178,7 @@ func (s *statement) holds(q *Question) bool {
 
 // find returns the first matching Deny. If there is none, it returns the matching Allow that names
 // the caller most specifically, or nil.
-func (p *Policy) find(q *Question) (allow *statement, how naming) {
+func (p *Policy) find(q *Question) (best *statement, how naming) {
 	if p == nil {
 		return nil, notNamed
 	}
@@ -199,11 +199,11 @@ func (p *Policy) find(q *Question) (allow *statement, how naming) {
 			return s, by
 		}
 		if by > how {
-			allow = s
+			best = s
 			how = by
 		}
 	}
-	return allow, how
+	return best, how
 }
 
 // HasDeny reports whether the policy can take a right away.

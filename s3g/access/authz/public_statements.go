@@ -80,7 +80,9 @@ func splitPolicy(document []byte) (*editedPolicy, error) {
 	}
 	p := &editedPolicy{ID: stored.ID, Version: stored.Version}
 	for _, text := range statements {
-		if s := new(minioStatement); decodeStrictly(text, s) == nil && s.simplyPublic() {
+		s := new(minioStatement)
+		err := decodeStrictly(text, s)
+		if err == nil && s.simplyPublic() {
 			p.public = append(p.public, s)
 		} else {
 			p.Statement = append(p.Statement, text)
@@ -201,7 +203,8 @@ func (p *editedPolicy) allow(actions set, resource string, condition map[string]
 		onlyExactPrefixes := equals != nil && len(s.Condition) == 1
 		switch {
 		case reflect.DeepEqual(s.Condition, condition):
-			s.Resource = slices.Compact(slices.Sorted(slices.Values(append(s.Resource, resource))))
+			s.Resource = append(s.Resource, resource)
+			s.Resource = slices.Compact(slices.Sorted(slices.Values(s.Resource)))
 			return
 		case condition != nil && onlyExactPrefixes:
 			// Both are listings of this bucket, so the statement only needs another prefix.

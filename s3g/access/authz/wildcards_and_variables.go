@@ -121,9 +121,14 @@ func match(p, s string) bool {
 		return ok && s == ""
 	}
 	// In "a*b*c*d", a must be at the start and d at the end. For b and c, the first occurrence is always the best.
-	lastStar := strings.LastIndex(rest, star)
-	s, ok = cutEnd(s, rest[lastStar+1:])
-	for middle := rest[:max(lastStar, 0)]; ok && middle != ""; {
+	middle := ""
+	end := rest
+	if lastStar := strings.LastIndex(rest, star); lastStar >= 0 {
+		middle = rest[:lastStar]
+		end = rest[lastStar+1:]
+	}
+	s, ok = cutEnd(s, end)
+	for ok && middle != "" {
 		var part string
 		part, middle, _ = strings.Cut(middle, star)
 		s, ok = cutThrough(s, part)
@@ -131,7 +136,7 @@ func match(p, s string) bool {
 	return ok
 }
 
-// cutStart returns s without the characters at its start that part, which has no *, matches.
+// cutStart matches the start of s against part, and returns the rest of s. part is a piece of a pattern without *.
 func cutStart(s, part string) (string, bool) {
 	for part != "" {
 		literal, rest, hasQuestionMark := strings.Cut(part, questionMark)

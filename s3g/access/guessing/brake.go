@@ -82,7 +82,8 @@ func NewBrake(maxWaiting int, log zerolog.Logger) *Brake {
 func (b *Brake) Judge(from forwarded.Client, accessKey string, right bool) {
 	s := senderOf(from.Addr, accessKey)
 	if !right {
-		b.logWrong(from, accessKey, b.countWrong(s))
+		count := b.countWrong(s)
+		b.logWrong(from, accessKey, count)
 	} else if b.isOwner(s) { // a guesser behind the same address must not slow down the owner
 		return
 	}

@@ -55,7 +55,7 @@ type listedBucket struct {
 func (c *Service) DescribeBuckets(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	all := []listedBucket{}
 	after := ""
-	for more := true; more; {
+	for {
 		page, hasMore, err := c.Access.ListBuckets(r, on, "", after)
 		if err != nil {
 			return err
@@ -80,9 +80,10 @@ func (c *Service) DescribeBuckets(w http.ResponseWriter, r *request.Request, on 
 			})
 			after = b.Name
 		}
-		more = hasMore
+		if !hasMore {
+			return request.WriteJSON(w, all)
+		}
 	}
-	return request.WriteJSON(w, all)
 }
 
 // GetBucketUsage handles GET ?ozone-quota of a bucket.

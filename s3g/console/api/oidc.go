@@ -53,13 +53,13 @@ func (c *Service) RedeemSignIn(w http.ResponseWriter, r *request.Request, on *re
 		return s3err.InvalidRequest.With(
 			"The document must have the code of an identity provider for the console at this address.")
 	}
-	in, err := c.Access.IAM.Redeem(r.Context(), &iam.Request{ID: r.ID, ConditionKeys: &access.ConditionKeys{R: r}},
-		r.Client.Addr, code)
-	if err == nil {
-		return request.WriteJSON(w, in)
+	iamRequest := &iam.Request{ID: r.ID, ConditionKeys: &access.ConditionKeys{R: r}}
+	signIn, err := c.Access.IAM.Redeem(r.Context(), iamRequest, r.Client.Addr, code)
+	if err != nil {
+		if e := iam.AsError(err); e != nil {
+			return &s3err.Error{Code: e.Code, Message: e.Message, Status: e.Status}
+		}
+		return err
 	}
-	if e := iam.AsError(err); e != nil {
-		return &s3err.Error{Code: e.Code, Message: e.Message, Status: e.Status}
-	}
-	return err
+	return request.WriteJSON(w, signIn)
 }

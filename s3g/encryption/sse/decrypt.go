@@ -107,9 +107,11 @@ func (d *Decrypter) next() ([]byte, error) {
 		d.buf = make([]byte, min(d.chunk, max(size, d.left))+Overhead)
 	}
 	stored := d.buf[:size+Overhead]
-	if _, err := io.ReadFull(d.src, stored); err == io.EOF { // the source is damaged
+	_, err := io.ReadFull(d.src, stored)
+	if err == io.EOF { // a chunk is missing, which must not look like the end of the object
 		return nil, io.ErrUnexpectedEOF
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, err
 	}
 	lastOfPart := begin+size == p.Size

@@ -178,8 +178,8 @@ func (k *Keyring) Unwrap(id string, wrapped []byte) (DataKey, error) {
 // unwrap decrypts a data key. Several master keys can have the same id, so it tries each of them. The keyring may be
 // nil.
 func (k *Keyring) unwrap(kind, id, encryptionContext string, wrapped []byte) (key DataKey, err error) {
-	anyMaster, name := k.kmsKey(id)
-	if anyMaster == nil {
+	firstMaster, name := k.kmsKey(id)
+	if firstMaster == nil {
 		return key, fmt.Errorf("%w: %q", ErrUnknownKey, id)
 	}
 	authenticated := name // the same additional data as in Wrap and WrapKMS

@@ -111,8 +111,11 @@ func (v *Vault) Wrap(ctx context.Context, keyID, encryptionContext string, key D
 			return w, err
 		}
 		v.checksums.LoadOrStore(VaultKeyName(w.KeyID), "") // tells NeedsOperator that the key has worked
-		if w.KeyChecksum, err = v.checksum(ctx, w.KeyID); err != nil || w.KeyChecksum == before {
+		if w.KeyChecksum, err = v.checksum(ctx, w.KeyID); err != nil {
 			return w, err
+		}
+		if w.KeyChecksum == before {
+			return w, nil
 		}
 		before = w.KeyChecksum
 		v.checksums.Store(VaultKeyName(w.KeyID), before)

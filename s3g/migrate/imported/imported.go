@@ -105,10 +105,10 @@ func readOriginal(r *request.Request) (*original, error) {
 	if date == "" {
 		return o, nil
 	}
+	isPlausible := func(t time.Time) bool { return t.After(time.Unix(0, 0)) && !t.After(time.Now().Add(maxClockSkew)) }
 	var err error
 	o.modified, err = time.Parse(time.RFC3339Nano, date)
-	plausible := o.modified.After(time.Unix(0, 0)) && !o.modified.After(time.Now().Add(maxClockSkew))
-	if err != nil || !plausible {
+	if err != nil || !isPlausible(o.modified) {
 		return o, s3err.Argument("x-minio-source-mtime", request.Text(date),
 			"The date must be in the past and in the format of RFC 3339.")
 	}

@@ -47,8 +47,12 @@ func (b *bucketImport) reportIfFork(ctx context.Context) (bool, error) {
 	h, err := b.to.Send(ctx, request{Method: http.MethodHead, Bucket: b.name})
 	if s3client.Status(err) == http.StatusNotFound {
 		return false, nil
-	} else if err != nil || h.Get("X-Amz-Forked") == "" {
+	}
+	if err != nil {
 		return false, err
+	}
+	if h.Get("X-Amz-Forked") == "" {
+		return false, nil
 	}
 	d := b.difference(Kept)
 	d.Reason = "it is a fork"
@@ -140,12 +144,14 @@ func (b *bucketImport) enableProtection(ctx context.Context) error {
 	// The copying of objects depends on the destination's versioning and default retention, so both are noted.
 	b.suspendedHere = b.sourceVersioned && versioningStatus(versioningHere) == minio.Suspended
 	lock, err := b.to.setting(ctx, b.name, "object-lock")
-	b.defaultRetentionHere = hasDefaultRetention(lock)
-	lacksLock := b.sourceHasLock && lock == nil
-	if err == nil && lacksLock {
-		err = b.to.Core.SetObjectLockConfig(ctx, b.name, nil, nil, nil) // without a default retention
+	if err != nil {
+		return err
 	}
-	return err
+	b.defaultRetentionHere = hasDefaultRetention(lock)
+	if b.sourceHasLock && lock == nil {
+		return b.to.Core.SetObjectLockConfig(ctx, b.name, nil, nil, nil) // without a default retention
+	}
+	return nil
 }
 
 func hasDefaultRetention(lock []byte) bool { return bytes.Contains(lock, []byte("<Rule>")) }
@@ -279,7 +285,9 @@ func (im *importer) handleExtraBuckets(ctx context.Context, atSource []string) e
 			continue
 		}
 		b := &bucketImport{importer: im, name: bucket.Name, sourceVersioned: true, goneFromSource: true}
-		if err := im.reportOrStop(ctx, b.difference(kindUnknown), b.handleNotAtSource(ctx)); err != nil {
+		onFailure := b.difference(kindUnknown)
+		failure := b.handleNotAtSource(ctx)
+		if err := im.reportOrStop(ctx, onFailure, failure); err != nil {
 			return err
 		}
 	}

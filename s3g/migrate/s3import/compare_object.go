@@ -181,7 +181,8 @@ func wholeSeconds(t time.Time) time.Time { return t.Truncate(time.Second) }
 // counterpart is in the wrong order among the versions with the same date.
 func (o *objectImport) compareVersion(ctx context.Context, v, here version, misplaced bool) error {
 	// The other properties matter only if the content is the same, and a delete marker has none.
-	want, have, err := o.readBoth(ctx, v, here, v.SameContent(here) && !v.Marker)
+	inFull := v.SameContent(here) && !v.Marker
+	want, have, err := o.readBoth(ctx, v, here, inFull)
 	if err != nil {
 		return err
 	}
@@ -219,8 +220,11 @@ func (o *objectImport) compareVersion(ctx context.Context, v, here version, misp
 // the source's version v into want, and the tags of both.
 func (o *objectImport) readBoth(ctx context.Context, v, here version, inFull bool) (want, have version, err error) {
 	err = o.patience.retry(ctx, func() (err error) {
-		if have, err = o.to.head(ctx, here); err != nil || !inFull {
+		if have, err = o.to.head(ctx, here); err != nil {
 			return err
+		}
+		if !inFull {
+			return nil
 		}
 		if want, err = o.from.head(ctx, v); err != nil {
 			return err
@@ -230,7 +234,9 @@ func (o *objectImport) readBoth(ctx context.Context, v, here version, inFull boo
 		tagged := want.Tagged || have.Tagged
 		want.Tagged = tagged
 		have.Tagged = tagged
-		return cmp.Or(o.readTagsAndLocks(ctx, o.from, &want), o.readTagsAndLocks(ctx, o.to, &have))
+		sourceErr := o.readTagsAndLocks(ctx, o.from, &want)
+		destinationErr := o.readTagsAndLocks(ctx, o.to, &have)
+		return cmp.Or(sourceErr, destinationErr)
 	})
 	return want, have, err
 }

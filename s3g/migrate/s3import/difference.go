@@ -120,8 +120,11 @@ func (im *importer) fixOrReport(ctx context.Context, d Difference, fix func() er
 // reportOrStop handles the error of comparing the subject of d, if there is one. Usually the subject is reported as
 // Unchecked, and the import goes on. It returns an error only if the import must stop.
 func (im *importer) reportOrStop(ctx context.Context, d Difference, err error) error {
+	if err == nil {
+		return nil
+	}
 	// The stores answer with errors of S3. An *ozerr.Error is an earlier decision to stop the import.
-	if _, stopped := errors.AsType[*ozerr.Error](err); err == nil || stopped {
+	if _, stopped := errors.AsType[*ozerr.Error](err); stopped {
 		return err
 	}
 	// An object that keeps changing (errChanged) is no reason to stop.

@@ -74,11 +74,11 @@ func (im *importer) sendUsers(ctx context.Context, zipped []byte) error {
 	if isStatus(err, http.StatusBadRequest) { // as in open mode
 		return im.fixOrReport(ctx, Difference{Kind: Unsupported, Subject: "users", Reason: err.Error()}, nil)
 	}
-	var result api.ImportResult
-	if err == nil {
-		err = json.Unmarshal(response, &result)
-	}
 	if err != nil {
+		return err
+	}
+	var result api.ImportResult
+	if err := json.Unmarshal(response, &result); err != nil {
 		return err
 	}
 	var removed, refused bool

@@ -202,7 +202,9 @@ func (im *importer) compareBuckets(ctx context.Context, names []string) error {
 		}
 	}
 	for _, b := range prepared {
-		if err := im.reportOrStop(ctx, b.difference(kindUnknown), b.compare(ctx)); err != nil {
+		subject := b.difference(kindUnknown)
+		failure := b.compare(ctx)
+		if err := im.reportOrStop(ctx, subject, failure); err != nil {
 			return err
 		}
 	}

@@ -98,7 +98,7 @@ func (s *store) find(ctx context.Context, bucket, key string, versions bool) ([]
 	if err == nil { // the listing lacks the key, but a HEAD may find it
 		info, err = s.Core.StatObject(ctx, bucket, key, minio.StatObjectOptions{})
 	}
-	status := s3client.Status(err)
+	status := s3client.Status(err)                                        // of the listing or of the HEAD
 	if status == http.StatusNotFound || status == http.StatusBadRequest { // 400: the store cannot have such a key
 		return nil, nil
 	}

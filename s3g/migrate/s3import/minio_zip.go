@@ -61,16 +61,17 @@ func Unzipped(ctx context.Context, zipped []byte, files map[string][]byte, o Opt
 	if err := im.checkReachable(ctx); err != nil {
 		return err
 	}
-	buckets := map[string]bool{}
+	folders := map[string]bool{}
 	for name := range files {
-		bucket, _, _ := strings.Cut(name, "/")
-		buckets[bucket] = true
+		folder, _, _ := strings.Cut(name, "/")
+		folders[folder] = true
 	}
 	return im.run(func() error {
-		if buckets["iam-assets"] { // the folder of an export of users
+		if folders["iam-assets"] { // the folder of an export of users
 			return im.compareUsers(ctx, zipped)
 		}
-		return im.compareBuckets(ctx, slices.Sorted(maps.Keys(buckets)))
+		buckets := slices.Sorted(maps.Keys(folders))
+		return im.compareBuckets(ctx, buckets)
 	})
 }
 
@@ -95,10 +96,13 @@ func Export(ctx context.Context, from Endpoint, buckets []string, to io.Writer) 
 	for _, bucket := range buckets {
 		for _, file := range exportedFiles {
 			doc, err := s.setting(ctx, bucket, SettingOf(file))
-			if err == nil && doc != nil {
-				err = exportSetting(w, bucket, file, doc)
-			}
 			if err != nil {
+				return err
+			}
+			if doc == nil {
+				continue
+			}
+			if err := exportSetting(w, bucket, file, doc); err != nil {
 				return err
 			}
 		}

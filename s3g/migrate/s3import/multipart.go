@@ -74,15 +74,16 @@ func (b *bucketImport) copyMultipart(ctx context.Context, c copied) error {
 	var upload *s3client.Upload
 	err := b.patience.retry(ctx, func() error {
 		v, err := b.from.head(ctx, c.version)
-		if err == nil {
-			p, err = b.findParts(ctx, c)
+		if err != nil {
+			return err
 		}
-		if err == nil {
-			v, err = b.describeCopy(ctx, c, v)
+		if p, err = b.findParts(ctx, c); err != nil {
+			return err
 		}
-		if err == nil {
-			upload, err = b.to.Begin(ctx, v)
+		if v, err = b.describeCopy(ctx, c, v); err != nil {
+			return err
 		}
+		upload, err = b.to.Begin(ctx, v)
 		return err
 	})
 	if err != nil {
@@ -106,7 +107,8 @@ func (b *bucketImport) copyMultipart(ctx context.Context, c copied) error {
 // findParts finds out in which parts a version was uploaded, or guesses them if the source does not tell.
 func (b *bucketImport) findParts(ctx context.Context, c copied) (p pieces, err error) {
 	// The response to a HEAD of the first part has the number of parts.
-	resp, err := b.get(ctx, pieces{}.request(c.version, http.MethodHead, 0), c.ETag)
+	var byPartNumber pieces // pieces without a size are requested by number, not by range
+	resp, err := b.get(ctx, byPartNumber.request(c.version, http.MethodHead, 0), c.ETag)
 	refused := s3client.Status(err)/100 == 4
 	if refused && !errors.Is(err, errChanged) { // the source does not know the parameter partNumber
 		resp, err = b.get(ctx, c.Request(http.MethodHead, ""), c.ETag)
@@ -134,7 +136,8 @@ func (b *bucketImport) copyParts(ctx context.Context, c copied, upload *s3client
 				return err
 			}
 			defer func() { _ = resp.Body.Close() }()
-			if sizes[i] = resp.ContentLength; sizes[i] < 0 {
+			sizes[i] = resp.ContentLength
+			if sizes[i] < 0 {
 				return errors.New("the source does not say how long the part is")
 			}
 			return b.putWithProgress(s3client.Body{Reader: resp.Body, Size: sizes[i]}, put)

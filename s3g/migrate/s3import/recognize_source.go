@@ -42,21 +42,23 @@ func (im *importer) detectMinIO(ctx context.Context) error {
 	return nil
 }
 
-// rawBucketList returns the source's response to ListBuckets, whose owner minio-go drops.
+// rawBucketList returns the body of the source's response to ListBuckets, even that of a refusal (4xx). It sends the
+// request itself, because minio-go drops the owner from the list.
 func (im *importer) rawBucketList(ctx context.Context) ([]byte, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, im.from.URL+"/", nil)
 	if err != nil {
 		return nil, err
 	}
 	r.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
-	e := im.From
-	signed := signer.SignV4(*r, e.AccessKey, e.SecretKey, e.SessionToken, cmp.Or(e.Region, "us-east-1"))
+	endpoint := im.From
+	region := cmp.Or(endpoint.Region, "us-east-1")
+	signed := signer.SignV4(*r, endpoint.AccessKey, endpoint.SecretKey, endpoint.SessionToken, region)
 	resp, err := im.from.HTTP.Do(signed)
 	if err != nil {
 		return nil, err
 	}
 	if resp.StatusCode >= http.StatusInternalServerError {
-		return nil, s3client.ResponseError(resp)
+		return nil, s3client.ResponseError(resp) // closes the body
 	}
 	defer func() { _ = resp.Body.Close() }()
 	return io.ReadAll(resp.Body)

@@ -68,9 +68,11 @@ func (b *bucketImport) restorePolicy(ctx context.Context) error {
 	d.Subject = "on " + d.Subject
 	d.Reason = "check that you still want the access that the restore point grants: " + string(want)
 	b.report(d)
-	if have, err := b.to.setting(ctx, b.name, "policy"); err != nil {
+	have, err := b.to.setting(ctx, b.name, "policy")
+	if err != nil {
 		return err
-	} else if have != nil && !sameSetting(have, want) {
+	}
+	if have != nil && !sameSetting(have, want) {
 		return ozerr.New(ozerr.InvalidRequest, "somebody has set another policy meanwhile, which stays")
 	}
 	block, err := b.to.setting(ctx, b.name, "publicAccessBlock")
@@ -88,8 +90,10 @@ func (b *bucketImport) setPolicyDespite(ctx context.Context, policy, block []byt
 		return b.patience.retry(ctx, func() error { return b.to.set(ctx, b.name, name, doc) })
 	}
 	lifted := bytes.Replace(block, []byte("<BlockPublicPolicy>true"), []byte("<BlockPublicPolicy>false"), 1)
-	// Lifting helps only if the policy is forbidden and the block has BlockPublicPolicy.
-	if err := set("policy", policy); s3client.Status(err) != http.StatusForbidden || bytes.Equal(lifted, block) {
+	blocksPublicPolicy := !bytes.Equal(lifted, block)
+	err := set("policy", policy)
+	liftingMayHelp := s3client.Status(err) == http.StatusForbidden && blocksPublicPolicy
+	if !liftingMayHelp {
 		return err
 	}
 	// The block must come back even if a step fails.

@@ -35,7 +35,7 @@ func (p patience) retry(ctx context.Context, f func() error) error {
 
 // isTemporary reports whether the same request may succeed if it is repeated.
 func isTemporary(err error) bool {
-	var e minio.ErrorResponse
+	var response minio.ErrorResponse
 	var admin *api.Error
 	var refusal s3client.Refusal
 	switch {
@@ -44,20 +44,20 @@ func isTemporary(err error) bool {
 		return false
 	case errors.As(err, &admin):
 		return admin.Status >= http.StatusInternalServerError
-	case !errors.As(err, &e):
+	case !errors.As(err, &response):
 		return true // the connection failed
 	}
-	switch e.Code {
+	switch response.Code {
 	case "BadDigest", "RequestTimeout", "IncompleteBody":
 		return true
 	}
-	switch e.StatusCode {
+	switch response.StatusCode {
 	case http.StatusTooManyRequests:
 		return true
 	case http.StatusNotImplemented, http.StatusInsufficientStorage:
 		return false
 	}
-	return e.StatusCode >= http.StatusInternalServerError
+	return response.StatusCode >= http.StatusInternalServerError
 }
 
 // failsAllRequests reports whether all further requests would fail in the same way.

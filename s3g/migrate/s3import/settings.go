@@ -41,7 +41,8 @@ func (b *bucketImport) compareSettings(ctx context.Context, names []string) erro
 			continue
 		}
 		d := b.settingDifference(name)
-		if err := b.reportOrStop(ctx, d, b.compareSetting(ctx, d)); err != nil {
+		compareErr := b.compareSetting(ctx, d)
+		if err := b.reportOrStop(ctx, d, compareErr); err != nil {
 			return err
 		}
 	}
@@ -58,7 +59,10 @@ func (b *bucketImport) compareSetting(ctx context.Context, d Difference) error {
 	var want, have []byte
 	var omitted []string
 	err := b.patience.retry(ctx, func() (err error) {
-		if want, omitted, err = b.usableSetting(ctx, d.Setting); err == nil && b.existsHere {
+		if want, omitted, err = b.usableSetting(ctx, d.Setting); err != nil {
+			return err
+		}
+		if b.existsHere {
 			have, err = b.to.setting(ctx, b.name, d.Setting)
 		}
 		return err
@@ -72,8 +76,8 @@ func (b *bucketImport) compareSetting(ctx context.Context, d Difference) error {
 		return nil
 	}
 	for _, part := range omitted {
-		d := Difference{Kind: Unsupported, Subject: part + " of " + b.name, Bucket: b.name}
-		if err := b.fixOrReport(ctx, d, nil); err != nil {
+		unsupported := Difference{Kind: Unsupported, Subject: part + " of " + b.name, Bucket: b.name}
+		if err := b.fixOrReport(ctx, unsupported, nil); err != nil {
 			return err
 		}
 	}
@@ -108,8 +112,8 @@ func (b *bucketImport) replaceSetting(ctx context.Context, d Difference, have, w
 	// The destination refuses the new document, and still has an outdated one. That is removed if it only grants access
 	// or deletes objects, because the source may have stopped doing so.
 	if b.saferWithout(d.Setting, have) {
-		if err := set(nil); err != nil {
-			return err
+		if removeErr := set(nil); removeErr != nil {
+			return removeErr
 		}
 		// The checking pass will find the setting missing, and looks up the reason under that kind.
 		d.Kind = Missing

@@ -176,10 +176,11 @@ type keyUpdate struct {
 // apply changes the access key of u with the index n.
 func (in *keyUpdate) apply(u *iam.Identity, n int) error {
 	k := &u.AccessKeys[n]
-	details := u.AccessKeyDetails[u.AccessKeys[n].ID]
+	details := u.AccessKeyDetails[k.ID]
 	k.Secret = in.NewSecretKey // "" keeps the stored secret
 	if in.NewStatus != "" {
-		k.Inactive = in.NewStatus == api.Off || in.NewStatus == api.Disabled // some clients send that of users
+		// "disabled" is a status of users, but some clients send it for keys too.
+		k.Inactive = in.NewStatus == api.Off || in.NewStatus == api.Disabled
 		if err := u.CheckActivation(k); err != nil {
 			return err
 		}

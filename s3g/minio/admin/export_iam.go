@@ -36,13 +36,15 @@ func exportIAM(c *call) (task, error) {
 		}
 		defer done()
 		e := &exporter{call: c, State: c.state, IAM: api.NewIAM()}
-		err = e.addAll()
-		if err == nil && e.needsOwnExport { // it goes into a file that MinIO ignores
-			e.Own = api.NewIAM()
-			err = (&exporter{call: c, State: c.state, IAM: e.Own, forMiniOzone: true}).addAll()
-		}
-		if err != nil {
+		if err := e.addAll(); err != nil {
 			return nil, err
+		}
+		if e.needsOwnExport { // a second export, for mini-ozone, goes into a file that MinIO ignores
+			e.Own = api.NewIAM()
+			own := &exporter{call: c, State: c.state, IAM: e.Own, forMiniOzone: true}
+			if err := own.addAll(); err != nil {
+				return nil, err
+			}
 		}
 		if err := c.iam.Directory().MarkExport(c.ctx); err != nil {
 			return nil, err
@@ -208,7 +210,8 @@ func (e *exporter) addKey(u *iam.Identity, id string, off bool) error {
 		Status: api.On, Name: details.Name, Description: details.Description, Expiration: details.Expires,
 	}
 	if details.Policy != "" {
-		if k.SessionPolicy = e.document(details.Policy); k.SessionPolicy != nil {
+		k.SessionPolicy = e.document(details.Policy)
+		if k.SessionPolicy != nil {
 			k.Claims["sa-policy"] = "embedded-policy"
 		} else {
 			off = true // without its policy, the key would have all rights of its user

@@ -136,11 +136,14 @@ func (i *importer) compareKey(owner *iam.Identity, parent string, wanted *client
 	here := owner.AccessKeyDetails[wanted.ID]
 	inactive := owner.AccessKeys[owner.AccessKeyIndex(wanted.ID)].Inactive
 	secret, err := secretOf(i.call, wanted.ID)
+	if err != nil {
+		return nil, err
+	}
 	return map[string]bool{
 		"user": owner.Name != parent, "status": inactive != wanted.Inactive, "name": here.Name != details.Name,
 		"description": here.Description != details.Description, "policy": here.Policy != details.Policy,
 		"expiry": !here.Expires.Equal(details.Expires), "secret key": secret != wanted.Secret,
-	}, err
+	}, nil
 }
 
 // replaceKey updates an access key of u. parent is the user who should have the key. If that is not u, the key is

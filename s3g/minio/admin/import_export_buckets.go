@@ -77,13 +77,14 @@ func noteDifference(status *api.BucketStatus, d s3import.Difference) {
 
 // exportBuckets returns a zip file with the settings of one bucket or of all.
 func exportBuckets(c *call) (any, error) {
-	names := slices.Compact(slices.Sorted(slices.Values(c.Query["bucket"])))
-	if c.Query.Get("bucket") == "" {
+	var names []string
+	if c.Query.Get("bucket") != "" {
+		names = slices.Compact(slices.Sorted(slices.Values(c.Query["bucket"])))
+	} else {
 		buckets, err := c.buckets()
 		if err != nil {
 			return nil, err
 		}
-		names = nil
 		for _, b := range buckets {
 			names = append(names, b.Name)
 		}

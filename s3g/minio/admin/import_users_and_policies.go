@@ -134,7 +134,7 @@ func (i *importer) findHiddenPolicies() {
 // findExtras reports the entities that the export lacks, in an order in which they can be removed. The administrator
 // and the credentials of this request are not among them.
 func (i *importer) findExtras() error {
-	users, err := i.iam.Directory().Users(i.ctx)
+	users, usersErr := i.iam.Directory().Users(i.ctx) // after an error, groups and policies are still reported
 	reportUnless := func(entity, name string, wanted bool) {
 		if !wanted {
 			i.result.Add(api.Difference{Kind: api.Extra, Entity: entity, Name: name})
@@ -155,7 +155,7 @@ func (i *importer) findExtras() error {
 		p := policies[key]
 		reportUnless(api.PolicyEntity, p.Name, has(i.Policies, p.Name) || p.BuiltIn())
 	}
-	return err
+	return usersErr
 }
 
 func has[T any](entities map[string]T, name string) bool {
@@ -277,7 +277,10 @@ func (i *importer) reconcilePolicy(name, text string) (arn string, ok bool, err 
 		p = old
 	}
 	ok, err = i.reconcile(api.PolicyEntity, p.Name, differs, func() error {
-		return i.iam.Directory().Update(i.ctx, func(tx *iam.Tx) error { tx.SetPolicyDocument(name, text); return nil })
+		return i.iam.Directory().Update(i.ctx, func(tx *iam.Tx) error {
+			tx.SetPolicyDocument(name, text)
+			return nil
+		})
 	})
 	return p.ARN(), ok, err
 }
@@ -377,10 +380,10 @@ func (i *importer) reconcileUser(wanted *iam.Identity, secret, wantedSecret stri
 		return err
 	}
 	differs := compareRights(old, wanted)
-	if differs != nil {
+	if old != nil {
 		differs["secret key"] = secret != wantedSecret
 	}
-	ok, err := i.reconcile(api.UserEntity, wanted.Name, differs, func() (err error) {
+	writeUser := func() (err error) {
 		if old == nil {
 			_, err = i.iam.Directory().CreateUser(i.ctx, *wanted)
 		} else {
@@ -390,9 +393,10 @@ func (i *importer) reconcileUser(wanted *iam.Identity, secret, wantedSecret stri
 			return err
 		}
 		return i.iam.Directory().SetSecret(i.ctx, wanted.Name, wantedSecret)
-	})
-	i.importedUsers[wanted.Name] = ok
-	if ok {
+	}
+	isImported, err := i.reconcile(api.UserEntity, wanted.Name, differs, writeUser)
+	i.importedUsers[wanted.Name] = isImported // false after an error
+	if isImported {
 		i.result.Added.Users = append(i.result.Added.Users, wanted.Name)
 	}
 	return err

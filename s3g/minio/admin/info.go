@@ -151,7 +151,8 @@ func dataUsage(c *call) (any, error) {
 	usages := map[string]any{}
 	for _, b := range buckets {
 		u, err := c.Store.Usage(c.ctx, client.UsageScope{Bucket: b.Ref()})
-		if err != nil && !errors.Is(err, ozerr.BucketNotFound) { // deleted since it was listed
+		deletedMeanwhile := errors.Is(err, ozerr.BucketNotFound)
+		if err != nil && !deletedMeanwhile {
 			return nil, err
 		}
 		usages[b.Name] = map[string]uint64{"size": u.Bytes, "objectsCount": u.Objects, "versionsCount": u.Objects}

@@ -86,8 +86,8 @@ func policyInfo(c *call) (task, error) {
 		if err != nil {
 			return nil, err
 		}
-		document, _ := authz.ForMinIO(p.Document())
-		if c.Query.Get("v") != "2" { // older clients
+		document, _ := authz.ForMinIO(p.Document()) // a policy in AWS's language is shown unchanged
+		if c.Query.Get("v") != "2" {                // older clients
 			return document, nil
 		}
 		return map[string]any{
@@ -192,7 +192,12 @@ func changePolicies(attach bool) func(c *call) (task, error) {
 		if (in.User == "") == (in.Group == "") {
 			return nil, s3err.InvalidRequest.With("Expected either a user or a group.")
 		}
-		h := c.holder(in.User+in.Group, in.Group != "") // one of the names is empty
+		name := in.User
+		isGroup := in.Group != ""
+		if isGroup {
+			name = in.Group
+		}
+		h := c.holder(name, isGroup)
 		wanted, errNoPolicy := arns(c.state, in.Policies)
 		// A name may also mean an attached built-in policy whose name an imported policy has taken over.
 		if !attach {

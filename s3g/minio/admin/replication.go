@@ -47,6 +47,7 @@ func withTargets(run func(c *call, ref client.BucketRef, all []client.Target) (a
 	}
 }
 
+// setTarget adds a replication target to a bucket, or updates one of all its targets. It returns the target's ARN.
 func setTarget(c *call, ref client.BucketRef, all []client.Target) (any, error) {
 	var in remoteTarget
 	if err := c.readEncrypted(&in); err != nil {
@@ -63,15 +64,18 @@ func setTarget(c *call, ref client.BucketRef, all []client.Target) (any, error) 
 	if in.Secure {
 		a.URL = "https://" + in.Endpoint
 	}
-	var t client.Target // without an id, Register adds a new target
-	var err error
+	var old client.Target // without an id, Register adds a new target
 	if c.Query.Get("update") == "true" {
-		t, err = replication.Find(all, in.ARN)
+		var err error
+		if old, err = replication.Find(all, in.ARN); err != nil {
+			return nil, err
+		}
 	}
-	if err == nil {
-		t, err = c.Replication.Register(c.ctx, c.Store, ref, t.ID, a)
+	registered, err := c.Replication.Register(c.ctx, c.Store, ref, old.ID, a)
+	if err != nil {
+		return nil, err
 	}
-	return replication.ARN(t), err
+	return replication.ARN(registered), nil
 }
 
 func listTargets(_ *call, ref client.BucketRef, all []client.Target) (any, error) {
@@ -95,7 +99,7 @@ func removeTarget(c *call, ref client.BucketRef, all []client.Target) (any, erro
 	return nil, c.Store.RemoveTarget(c.ctx, ref, t.ID)
 }
 
-// backlog returns the operation that lists the changes that have failed, and with waiting also the others.
+// backlog returns the operation that lists failed changes. If waiting is true, it lists pending changes too.
 func backlog(waiting bool) func(*call, client.BucketRef, []client.Target) (any, error) {
 	return func(c *call, ref client.BucketRef, all []client.Target) (any, error) {
 		arn := c.Query.Get("arn")

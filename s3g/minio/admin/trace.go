@@ -155,18 +155,18 @@ func (c *call) streamRequests(w http.ResponseWriter, op *operation) error {
 			return err
 		}
 		line := []byte("\n") // sent after each check, to show that the connection works
-		more := true
 		select {
-		case line, more = <-lines:
+		case next, open := <-lines:
+			if !open {
+				return nil
+			}
+			line = next
 			f.unsent.Add(-int64(len(line)))
 		case <-check:
 			if err := c.stillAllowed(op); err != nil {
 				return err
 			}
 		case <-c.ctx.Done():
-			return nil
-		}
-		if !more {
 			return nil
 		}
 		if _, err := w.Write(line); err != nil {

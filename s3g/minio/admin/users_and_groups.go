@@ -265,6 +265,9 @@ var errNoGroup = &s3err.Error{Code: "XMinioAdminNoSuchGroup", Message: "The spec
 // is authorized.
 func groupInfo(c *call) (task, error) {
 	name, err := c.readName("group", "GroupName")
+	if err != nil {
+		return nil, err
+	}
 	return func() (any, error) {
 		g := c.state.Identity(iam.Group, name)
 		if g == nil {
@@ -274,7 +277,7 @@ func groupInfo(c *call) (task, error) {
 			"name": g.Name, "status": status(g), "members": names(c.state.Members(g.Name)),
 			"policy": policyNames(c.state, g), "updatedAt": g.Created,
 		}, nil
-	}, err
+	}, nil
 }
 
 func listGroups(c *call) (any, error) { return names(c.state.All(iam.Group)), nil }

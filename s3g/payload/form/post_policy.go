@@ -51,7 +51,10 @@ func ParsePolicy(field string) (*Policy, error) {
 	if err := p.readExpiration(doc["expiration"]); err != nil {
 		return nil, err
 	}
-	return p, p.readConditions(doc["conditions"])
+	if err := p.readConditions(doc["conditions"]); err != nil {
+		return nil, err
+	}
+	return p, nil
 }
 
 func dropSpace(c rune) rune {

@@ -80,10 +80,15 @@ func transit(w http.ResponseWriter, r *http.Request, operation, name string, key
 		mac.Write(in.Input)
 		out["hmac"] = "vault:v1:" + base64.StdEncoding.EncodeToString(mac.Sum(nil))
 	case "decrypt":
+		const refusal = `{"errors":["cipher: message authentication failed"]}`
 		raw, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(in.Ciphertext, "vault:v1:"))
-		plain, wrong := sse.Unwrap(key[:], "transit", name+in.AssociatedData, raw)
-		if err != nil || wrong != nil {
-			http.Error(w, `{"errors":["cipher: message authentication failed"]}`, http.StatusBadRequest)
+		if err != nil {
+			http.Error(w, refusal, http.StatusBadRequest)
+			return
+		}
+		plain, err := sse.Unwrap(key[:], "transit", name+in.AssociatedData, raw)
+		if err != nil {
+			http.Error(w, refusal, http.StatusBadRequest)
 			return
 		}
 		out["plaintext"] = base64.StdEncoding.EncodeToString(plain[:])
