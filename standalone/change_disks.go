@@ -58,8 +58,12 @@ func (s *diskStore) changeDisks(ctx context.Context, op *ompb.ChangeDisks) error
 
 // findDisk returns the disk that an operator has named by its id or its folder.
 func (s *diskStore) findDisk(name string) (disks.Info, error) {
-	found := slices.DeleteFunc(s.memberDisks(),
-		func(d disks.Info) bool { return d.ID != name && d.Path != filepath.Clean(name) })
+	var found []disks.Info
+	for _, d := range s.memberDisks() {
+		if d.ID == name || d.Path == filepath.Clean(name) {
+			found = append(found, d)
+		}
+	}
 	switch len(found) {
 	case 0:
 		return disks.Info{}, ozerr.New(ozerr.InvalidArgument,
@@ -165,8 +169,11 @@ func (s *diskStore) addDisk(ctx context.Context, path string, force bool) error 
 	}
 	s.reconcileDatanodes()
 	for _, d := range s.memberDisks() {
+		if d.Path != path {
+			continue
+		}
 		for _, n := range nodesOf(d, nodes) {
-			if d.Path == path && n.OpState != string(ompb.InService) {
+			if n.OpState != string(ompb.InService) {
 				if err := s.c.client.SetNodeState(ctx, n.ID, string(ompb.InService), time.Time{}); err != nil {
 					return err
 				}

@@ -50,11 +50,12 @@ func (c *Cluster) isolateCopy(cfg *gateway.Config) {
 	cfg.Backup.To = ""
 	cfg.WithoutReplication = true
 	c.background(func(ctx context.Context) {
-		for ; ctx.Err() == nil; ticks.Sleep(ctx, noticeInterval) { // errors are left to the next round
+		for ctx.Err() == nil { // errors are left to the next round
 			targets, _ := c.client.ListTargets(ctx, client.BucketRef{})
 			if hasBackup || len(targets) > 0 { // otherwise the isolation has turned nothing off
 				_ = c.client.ReportProblems(ctx, "copy in "+markerFiles[0], []problems.Found{found})
 			}
+			ticks.Sleep(ctx, noticeInterval)
 		}
 	})
 }

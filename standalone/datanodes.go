@@ -27,6 +27,9 @@ func (c *Cluster) datanodeConfig(dir string, i int, own map[string]string) (data
 		return datanode.Config{}, err
 	}
 	cfg, err := datanode.FromConf(settings)
+	if err != nil {
+		return datanode.Config{}, err
+	}
 	cfg.Dirs = []string{own["hdds.datanode.dir"]} // the setting is a list, but a folder's name may have commas
 	cfg.Network = c.opts.Host.Network
 	cfg.Files = c.opts.Host.Files
@@ -36,7 +39,7 @@ func (c *Cluster) datanodeConfig(dir string, i int, own map[string]string) (data
 	cfg.Nodes = c.nodes
 	// The datanodes share the memory. There is one for each disk, or Options.Datanodes in a single folder.
 	cfg.Memory = c.memory.Budget.Datanode(max(len(c.Folders()), c.opts.Datanodes))
-	return cfg, err
+	return cfg, nil
 }
 
 // openDatanode starts a datanode, which the servers of this process then call directly. name is for logs and metrics.
@@ -85,7 +88,7 @@ func (c *Cluster) waitDatanodes(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	for {
-		list, err := c.client.ListNodes(ctx)
+		list, listErr := c.client.ListNodes(ctx) // a failure is retried, and reported only when ctx ends
 		healthy := 0
 		n := c.Datanodes()
 		for _, node := range list {
@@ -98,7 +101,7 @@ func (c *Cluster) waitDatanodes(ctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
-			return errors.Join(fmt.Errorf("%d of %d datanodes are healthy", healthy, n), err)
+			return errors.Join(fmt.Errorf("%d of %d datanodes are healthy", healthy, n), listErr)
 		case err := <-c.failed:
 			return err
 		case <-time.After(2 * time.Millisecond): // om has no notification for this

@@ -180,41 +180,41 @@ func itemsByState(now disks.Status, list []*ompb.StoreDisk) map[string][]string 
 	return items
 }
 
-// problems returns the problems of the disks. list describes now.Disks, in the same order. filling has the paths of the
-// disks whose data are being rebuilt.
-func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling []string,
+// problems returns the problems of the disks. list describes current.Disks, in the same order. filling has the paths of
+// the disks whose data are being rebuilt.
+func (s *diskStore) problems(current disks.Status, list []*ompb.StoreDisk, filling []string,
 	om omCondition) []problems.Found {
-	items := itemsByState(now, list)
+	items := itemsByState(current, list)
 	lost := problems.Found{Kind: problems.TooManyDisksLost, Items: items[client.DiskLost]}
 	for _, d := range list {
 		if d.State == client.DiskLost {
 			lost.Hosts = append(lost.Hosts, d.Path)
 		}
 	}
-	if len(lost.Items) <= now.ToleratedLosses { // the store survives this many losses, so the problem is the milder one
+	if len(lost.Items) <= current.ToleratedLosses { // the store survives this many losses, so the problem is milder
 		lost.Kind = problems.DisksLost
-		lost.Then = adviceForReadOnlyMirror(now)
+		lost.Then = adviceForReadOnlyMirror(current)
 	}
 	all := []problems.Found{
 		lost,
 		{Kind: problems.DisksRebuilding, Items: filling, Hosts: filling},
 		{Kind: problems.FoldersUnused, Items: items[client.DiskUnused]},
 		{Kind: problems.DisksLeaving, Items: items[client.DiskLeaving]},
-		{Kind: problems.DisksNotNamed, Items: now.Unnamed},
+		{Kind: problems.DisksNotNamed, Items: current.Unnamed},
 	}
 	all = slices.DeleteFunc(all, func(found problems.Found) bool { return len(found.Items) == 0 })
 	if om.down != nil {
 		all = append(all, problems.Found{
 			Kind:   problems.MetadataUnavailable,
 			Detail: fmt.Sprintf("The reason: %v.", om.down),
-			First:  s.adviceForFullDisks(now),
+			First:  s.adviceForFullDisks(current),
 		})
 	}
 	if om.displaced {
 		all = append(all, problems.Found{Kind: problems.TablesDisplaced, Items: []string{s.c.opts.TablesDir}})
 	}
 	working := slices.Concat(items[client.DiskOK], items[client.DiskLeaving])
-	return append(all, now.JournalProblems(working)...)
+	return append(all, current.JournalProblems(working)...)
 }
 
 // adviceForReadOnlyMirror says how to swap a read-only disk of two, which cannot be unmounted while the server reads

@@ -68,7 +68,8 @@ func startJournalOM(ctx context.Context, c *Cluster, set *disks.Set, key []byte)
 		return nil, err
 	}
 	group, err := p.Submit(ctx, ompb.New(&ompb.GetGroup{})) // waits for the next om if this one has failed already
-	p.client.Join(group.GetGroup().GetClusterId())          // from now on, the client accepts only this cluster
+	cluster := group.GetGroup().GetClusterId()              // "" without a response
+	p.client.Join(cluster)                                  // from now on, the client accepts only this cluster
 	return p, err
 }
 
@@ -156,7 +157,8 @@ func (p *journalOM) settings(tables tablesLocation) (*conf.Config, error) {
 		return nil, err
 	}
 	// om gets a free port, because this process listens at the configured address and passes the requests on.
-	return settings, settings.Set(omAddressKey, p.c.freePort(), "local")
+	err = settings.Set(omAddressKey, p.c.freePort(), "local")
+	return settings, err
 }
 
 // connect serves the journal to a new om process over its links. When that om says that it is ready, its tables are
@@ -213,12 +215,13 @@ func (p *journalOM) dial(ctx context.Context, _ string) (net.Conn, error) {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: errStarting}
 	}
 	conn, err := p.c.opts.Host.Network.Dial(ctx, address)
-	if err == nil {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.conns[conn] = true
+	if err != nil {
+		return nil, err
 	}
-	return conn, err
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.conns[conn] = true
+	return conn, nil
 }
 
 // Submit sends a request to om, and repeats it while om is replaced.

@@ -66,9 +66,12 @@ func (f *oneFolder) updateKeyCopy(path, spare string, inUse *sse.Keyring) error 
 		return os.RemoveAll(spare)
 	}
 	content, err := keyfile.Read(path)
-	old, _ := keyfile.Read(spare) // a damaged copy is replaced
-	if err != nil || bytes.Equal(old, content) {
+	if err != nil {
 		return err
+	}
+	old, _ := keyfile.Read(spare) // a damaged copy is replaced
+	if bytes.Equal(old, content) {
+		return nil
 	}
 	return atomicfile.ReplaceFile(spare, content, atomicfile.Sync)
 }

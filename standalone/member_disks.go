@@ -120,10 +120,13 @@ func (m *clusterMember) keepsName(ctx context.Context, nodes []client.NodeInfo) 
 // if the machine has run with other disks in the meantime, for example because its own were not mounted.
 func (m *clusterMember) reclaimDatanodes(ctx context.Context) error {
 	nodes, err := m.c.client.ListNodes(ctx)
+	if err != nil {
+		return err
+	}
 	// Only another datanode in service under this machine's name shows a replacement. Without one, an operator may have
 	// decommissioned the datanodes on purpose.
-	if err != nil || !slices.ContainsFunc(nodes, m.isOfNamesake) {
-		return err
+	if !slices.ContainsFunc(nodes, m.isOfNamesake) {
+		return nil
 	}
 	for _, n := range nodes {
 		isRetired := n.OpState == string(ompb.Decommissioning) || n.OpState == string(ompb.Decommissioned)

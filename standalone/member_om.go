@@ -112,7 +112,8 @@ func (p *memberOM) settings(disk *disks.Disk) (*conf.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	return settings, settings.Set("ozone.om.node.id", p.id, "local")
+	err = settings.Set("ozone.om.node.id", p.id, "local")
+	return settings, err
 }
 
 // watch runs beside the om, and returns when the om must leave its disk. If the disk has failed, it returns an error.

@@ -127,13 +127,16 @@ func (m *clusterMember) checkComplete(ctx context.Context) error {
 		return errors.New("a metadata server has not caught up")
 	}
 	nodes, err := m.c.client.ListNodes(ctx)
+	if err != nil {
+		return err
+	}
 	for _, machine := range m.Topology {
 		works := func(n client.NodeInfo) bool { return n.Host == machine.Host && n.Health == "HEALTHY" }
-		if err == nil && !slices.ContainsFunc(nodes, works) {
+		if !slices.ContainsFunc(nodes, works) {
 			return fmt.Errorf("no disk of %s has reported", machine.Host)
 		}
 	}
-	return err
+	return nil
 }
 
 // askOMs returns what the oms of this cluster say about their group, as far as they answer.

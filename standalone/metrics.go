@@ -40,7 +40,7 @@ func (c *Cluster) metricsOfOM(address string, adminKey []byte) ([]*dto.MetricFam
 	om := rpc.NewClient(address, rpc.ClientOptions{Key: adminKey, Dial: c.opts.Host.Network.Dial, Conns: 1})
 	defer om.Close()
 	text := &wrapperspb.BytesValue{}
-	if om.Call(ctx, "om.Metrics", &emptypb.Empty{}, text) != nil {
+	if err := om.Call(ctx, "om.Metrics", &emptypb.Empty{}, text); err != nil {
 		return nil, nil
 	}
 	parser := expfmt.NewTextParser(model.UTF8Validation)
@@ -79,7 +79,7 @@ func (m *clusterMember) metricsOfOMs() ([]*dto.MetricFamily, error) {
 func withServerLabel(server string, from prometheus.Gatherer) prometheus.Gatherer {
 	label := "server"
 	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
-		families, err := from.Gather()
+		families, err := from.Gather() // a Gatherer returns what it could collect, even with an error
 		families = slices.DeleteFunc(families,
 			func(f *dto.MetricFamily) bool { return !strings.HasPrefix(f.GetName(), "ozone_") })
 		for _, f := range families {

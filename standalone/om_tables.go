@@ -190,7 +190,10 @@ func (p *journalOM) dropOldTables(current tablesLocation) {
 			lockFiles, err = filepath.Glob(filepath.Join(d.Path, disks.TablesPrefix+"????????", "in_use.lock"))
 			return err
 		}
-		if d.Trouble() != nil || p.set.Do(context.Background(), d, findLocks) != nil {
+		if d.Trouble() != nil {
+			continue
+		}
+		if err := p.set.Do(context.Background(), d, findLocks); err != nil {
 			continue
 		}
 		for _, lock := range lockFiles {

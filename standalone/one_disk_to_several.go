@@ -13,10 +13,9 @@ import (
 // replica was chosen for them.
 func (c *Cluster) replicateOldBuckets(ctx context.Context) error {
 	after := ""
-	for more := true; more; {
-		var volumes []client.Volume
-		var err error
-		if volumes, more, err = c.client.ListVolumes(ctx, "", after, 0); err != nil {
+	for {
+		volumes, more, err := c.client.ListVolumes(ctx, "", after, 0)
+		if err != nil {
 			return err
 		}
 		for _, v := range volumes {
@@ -25,18 +24,19 @@ func (c *Cluster) replicateOldBuckets(ctx context.Context) error {
 			}
 			after = v.Name
 		}
+		if !more {
+			return nil
+		}
 	}
-	return nil
 }
 
 // replicateVolume gives redundancy to the buckets of a volume that still have the single replica of a store in one
 // folder. It skips those for which a user has chosen one replica (SchemeNone).
 func (c *Cluster) replicateVolume(ctx context.Context, volume string) error {
 	o := client.ListBucketsOptions{Volume: volume}
-	for more := true; more; {
-		var buckets []client.Bucket
-		var err error
-		if buckets, more, err = c.client.ListBuckets(ctx, o); err != nil {
+	for {
+		buckets, more, err := c.client.ListBuckets(ctx, o)
+		if err != nil {
 			return err
 		}
 		for _, b := range buckets {
@@ -53,8 +53,10 @@ func (c *Cluster) replicateVolume(ctx context.Context, volume string) error {
 				return err
 			}
 		}
+		if !more {
+			return nil
+		}
 	}
-	return nil
 }
 
 // scheme returns the default scheme of erasure coding of a store on several disks.

@@ -20,8 +20,9 @@ import (
 func (s *diskStore) serveReads(ctx context.Context, disk *disks.Disk, d *datanode.Server) {
 	// The first probe is brief, so that the datanode of a hanging disk stops soon. Later probes wait longer, so that
 	// one slow answer does not end the reads.
+	const brief = false
 	const patient = true
-	if ctx.Err() != nil || !s.set.ReadOnly(ctx, disk, !patient) {
+	if ctx.Err() != nil || !s.set.ReadOnly(ctx, disk, brief) {
 		return
 	}
 	d.StopWriting(disk.Ended())

@@ -34,6 +34,22 @@ func WhyUnused(key string) string {
 	return ""
 }
 
+// useIPOf makes all servers share the IP address in omAddress. It listens there briefly, to prove that the address is
+// one of this machine.
+func (c *Cluster) useIPOf(omAddress string) error {
+	resolved, err := net.ResolveTCPAddr("tcp", omAddress)
+	if err != nil {
+		return err
+	}
+	c.ip, _, _ = net.SplitHostPort(resolved.String())
+	probe, err := c.opts.Host.Network.Listen(c.freePort())
+	if err != nil {
+		return err
+	}
+	_ = probe.Close() // nothing was written
+	return nil
+}
+
 // setLocalDefaults adds the defaults that all servers of a store on one machine share. The datanodes can hold
 // mostCopies of an object.
 func (c *Cluster) setLocalDefaults(mostCopies int) error {
@@ -41,18 +57,12 @@ func (c *Cluster) setLocalDefaults(mostCopies int) error {
 	if err := settings.SetDefaults(map[string]string{omAddressKey: "127.0.0.1:0"}); err != nil {
 		return err
 	}
-	om, err := net.ResolveTCPAddr("tcp", cmp.Or(settings.String(omAddressKey), "127.0.0.1:0"))
-	var probe net.Listener // proves that om's IP address, which all servers share, is one of this machine
-	if err == nil {
-		c.ip, _, _ = net.SplitHostPort(om.String())
-		probe, err = c.opts.Host.Network.Listen(c.freePort())
-	}
-	if err != nil {
+	omAddress := cmp.Or(settings.String(omAddressKey), "127.0.0.1:0")
+	if err := c.useIPOf(omAddress); err != nil {
 		return fmt.Errorf("%s: %s must be an address of this machine, or not be set: %w",
 			settings.Source(omAddressKey), omAddressKey, err)
 	}
-	_ = probe.Close() // nothing was written
-	err = settings.SetDefaults(map[string]string{
+	err := settings.SetDefaults(map[string]string{
 		"ozone.om.http-address":           c.freePort(),
 		"ozone.s3g.http-address":          c.freePort(),
 		"ozone.s3g.https-address":         net.JoinHostPort(c.ip, "9879"),
@@ -64,11 +74,14 @@ func (c *Cluster) setLocalDefaults(mostCopies int) error {
 		// Check each disk only once a day, so that an idle disk can spin down. A busy disk is checked after any error.
 		"hdds.datanode.periodic.disk.check.interval.minutes": "1440",
 	})
-	if err == nil && c.Replication() > mostCopies {
+	if err != nil {
+		return err
+	}
+	if c.Replication() > mostCopies {
 		return fmt.Errorf("%s: replication 3 (%s) needs several disks, or three datanodes or more",
 			settings.Source(replicationKey), replicationKey)
 	}
-	return err
+	return nil
 }
 
 // freePort returns the address of a listener on any port of om's interface. Whoever reaches om also needs the others.

@@ -74,8 +74,8 @@ func (s *severalDisks) startGateway() error {
 	cfg.Metrics = append(cfg.Metrics,
 		withServerLabel("om", s.om.restarts.metrics()), withServerLabel("om", ofProblems))
 	cfg.ReadOnly = func() bool {
-		_, stuck := s.set.Limits()
-		return stuck != nil
+		_, whyStuck := s.set.Limits()
+		return whyStuck != nil
 	}
 	s.watchSecretKey("this server")
 	return s.c.openGateway(cfg, s.c.localPeers())
@@ -87,7 +87,7 @@ func (s *severalDisks) drainTime() time.Duration { return 0 }
 func (s *severalDisks) openDisks(ctx context.Context) error {
 	c := s.c
 	o := s.diskOptions()
-	scheme, _ := client.ParseScheme(c.scheme())
+	scheme, _ := client.ParseScheme(c.scheme()) // SchemeAuto and SchemeNone name no parity
 	o.Parity = scheme.Parity
 	o.Keys = c.completeKeys
 	if err := s.openSet(ctx, o); err != nil {

@@ -55,10 +55,13 @@ func (s *diskStore) reconcile(ctx context.Context, owner diskOwner) {
 	listing, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	nodes, err := s.c.client.ListNodes(listing)
-	if err == nil {
-		err = s.recordNodes(ctx)
+	if err != nil {
+		return
 	}
-	if err != nil || !owner.beginRound(ctx, nodes) {
+	if err := s.recordNodes(ctx); err != nil {
+		return
+	}
+	if !owner.beginRound(ctx, nodes) {
 		return
 	}
 	s.retireNodes(ctx, nodes, owner)

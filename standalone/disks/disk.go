@@ -197,6 +197,7 @@ func writeSynced(f *os.File, data []byte, offset int64) error {
 func replaceFile(root *os.Root, name string, data []byte) error {
 	dir := filepath.Dir(name)
 	temporary := name + ".tmp"
+	// Mkdir fails if the folder exists. If it is still missing, OpenFile reports that.
 	if err := root.Mkdir(dir, 0o750); err == nil { // the name of a new folder must be durable too
 		if err := syncFile(root, "."); err != nil {
 			return err

@@ -273,9 +273,9 @@ func (d *Disk) renewIfDue() *Disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch {
-	case d.ended == nil:
+	case d.ended == nil: // still in use
 		return nil
-	case d.changed:
+	case d.changed: // a folder that has changed is due at once
 		return &Disk{Path: d.Path, fs: d.fs, pause: shortestPause}
 	case !d.retryAt.IsZero() && time.Now().After(d.retryAt):
 		return &Disk{Path: d.Path, fs: d.fs, pause: min(2*d.pause, longestPause)}

@@ -77,7 +77,7 @@ func (s *Set) searchPatterns() []string {
 func (s *Set) findLabels(pattern *Disk) (map[string]string, error) {
 	paths := map[string]string{}
 	isOnCommandLine := func(m Member) bool { return slices.Contains(s.o.Paths, m.Path) }
-	dirs, err := filepath.Glob(pattern.Path)
+	dirs, globErr := filepath.Glob(pattern.Path)
 	for _, dir := range dirs {
 		path := filepath.Join(dir, labelFile)
 		if info, err := os.Stat(path); err != nil || info.Size() != 2*labelBytes {
@@ -93,5 +93,5 @@ func (s *Set) findLabels(pattern *Disk) (map[string]string, error) {
 			paths[found.Disk] = dir
 		}
 	}
-	return paths, err
+	return paths, globErr
 }

@@ -173,8 +173,11 @@ func (d *Disk) appendLog(name string, record []byte, offset int) (err error) {
 			return err
 		}
 	}
-	if _, err = d.log.WriteAt(record, int64(offset)); err != nil || runtime.GOOS == "linux" {
+	if _, err = d.log.WriteAt(record, int64(offset)); err != nil {
 		return err
+	}
+	if runtime.GOOS == "linux" {
+		return nil // O_DSYNC has made the write durable
 	}
 	return d.log.Sync() // on macOS, O_DSYNC does not flush the disk's cache
 }

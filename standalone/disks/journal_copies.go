@@ -78,19 +78,21 @@ func (s *Set) openJournal(ctx context.Context, copies []*Disk) error {
 		if !unequal[name] {
 			continue
 		}
-		if _, m, _ := s.readCopies(ctx, copies, name); m.complete(name, names[i+1]) {
-			files[name] = int64(len(m.content)) // the rest of a longer copy is garbage
+		_, file, _ := s.readCopies(ctx, copies, name)
+		if file.complete(name, names[i+1]) {
+			files[name] = int64(len(file.content)) // the rest of a longer copy is garbage
 		}
 	}
 	tail := names[len(names)-1]
-	all, m, damaged := s.readCopies(ctx, copies, tail)
-	if !slices.ContainsFunc(all, func(o outcome[[]byte]) bool { return o.err == nil }) {
-		return errors.Join(errNoJournal, all[0].err)
+	reads, tailFile, damaged := s.readCopies(ctx, copies, tail)
+	if !slices.ContainsFunc(reads, func(o outcome[[]byte]) bool { return o.err == nil }) {
+		return errors.Join(errNoJournal, reads[0].err)
 	}
 	delete(files, tail)
 	first, _ := indexOf(tail)
 	// A tail without records ends just before the first index, which is in its name.
-	s.journal = journal{fileSizes: files, tail: tail, tailContent: m.content, lastIndex: max(m.lastIndex, first-1),
+	lastIndex := max(tailFile.lastIndex, first-1)
+	s.journal = journal{fileSizes: files, tail: tail, tailContent: tailFile.content, lastIndex: lastIndex,
 		current: map[*Disk]bool{}}
 	s.journal.forgetBrokenBases()
 	s.journal.trim()
@@ -163,10 +165,10 @@ func (s *Set) copyFiles(ctx context.Context, to *Disk, sources []*Disk, files ma
 		}
 		sources = slices.DeleteFunc(slices.Clone(sources), func(d *Disk) bool { return d.Trouble() != nil })
 		m, err := s.load(ctx, sources, name, size)
-		if err == nil {
-			err = s.put(ctx, to, name, m.content)
-		}
 		if err != nil {
+			return err
+		}
+		if err := s.put(ctx, to, name, m.content); err != nil {
 			return err
 		}
 	}
@@ -240,12 +242,17 @@ func (s *Set) prune(disks []*Disk) {
 // base as complete, so that part is durably deleted before any other.
 func (d *Disk) keepOnly(keep []string) error {
 	unwanted, err := d.listJournal()
+	if err != nil {
+		return err
+	}
 	for _, name := range keep {
 		delete(unwanted, name)
 	}
 	for name := range unwanted {
 		if strings.HasSuffix(name, lastPart) {
-			err = errors.Join(err, d.root.Remove(filepath.Join(journalDir, name)), syncFile(d.root, journalDir))
+			removeErr := d.root.Remove(filepath.Join(journalDir, name))
+			syncErr := syncFile(d.root, journalDir)
+			err = errors.Join(err, removeErr, syncErr)
 			delete(unwanted, name)
 		}
 	}

@@ -94,7 +94,9 @@ func (s *Set) writeKeyFiles(d *Disk) error {
 	if err := d.claim(); err != nil {
 		return err
 	}
-	if err := cmp.Or(s.dropKeyCopies(d), s.setAsideRemovedKeys(d)); err != nil {
+	dropErr := s.dropKeyCopies(d)
+	setAsideErr := s.setAsideRemovedKeys(d)
+	if err := cmp.Or(dropErr, setAsideErr); err != nil {
 		return err
 	}
 	// The ListFile is written before the keys. After a crash, it shows that the files in the folder are the store's.
@@ -119,7 +121,8 @@ func (s *Set) writeKeyFiles(d *Disk) error {
 
 // writeListFile is an operation that marks a folder as one of several disks.
 func (s *Set) writeListFile(d *Disk) error {
-	if list, _ := d.root.ReadFile(ListFile); string(list) == listText {
+	list, _ := d.root.ReadFile(ListFile) // an unreadable file is treated like a missing one
+	if string(list) == listText {
 		return nil
 	}
 	hasLabel := d.label.Generation > 0
@@ -139,7 +142,10 @@ func (s *Set) writeListFile(d *Disk) error {
 func (s *Set) dropKeyCopies(d *Disk) error {
 	for name, inUse := range s.keys {
 		spare, err := d.root.ReadFile(KeyCopy(name))
-		if err != nil || name == SSEKey { // CopyMasterKeys looks after that copy
+		if err != nil { // there is no copy, or its keys are unknown
+			continue
+		}
+		if name == SSEKey { // CopyMasterKeys looks after that copy
 			continue
 		}
 		mayBeNeeded := name != AdminKey && !keyfile.Keeps(inUse, spare) // no data depends on an admin key
@@ -163,7 +169,9 @@ func (s *Set) setAsideRemovedKeys(d *Disk) error {
 		if isInUse || differsFromLabel {
 			continue
 		}
-		if err := cmp.Or(d.root.Rename(name, setAsideName(name)), syncFile(d.root, filepath.Dir(name))); err != nil {
+		renameErr := d.root.Rename(name, setAsideName(name))
+		syncErr := syncFile(d.root, filepath.Dir(name))
+		if err := cmp.Or(renameErr, syncErr); err != nil {
 			return err
 		}
 		s.o.Log.Error().Str("file", filepath.Join(d.Path, name)).

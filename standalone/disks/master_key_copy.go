@@ -58,14 +58,14 @@ func isPublic(folder *os.Root, name string) bool {
 
 // DropMasterKeyCopy deletes the copy in a folder if all its keys are known to be among the configured keys.
 func DropMasterKeyCopy(folder *os.Root, configured *sse.Keyring, log zerolog.Logger) error {
-	text, unread := folder.ReadFile(KeyCopy(SSEKey))
-	if errors.Is(unread, fs.ErrNotExist) {
+	text, readErr := folder.ReadFile(KeyCopy(SSEKey))
+	if errors.Is(readErr, fs.ErrNotExist) {
 		return nil
 	}
-	copied, err := sse.ParseKeyring(text)
-	isDamaged := unread != nil || err != nil
+	copied, parseErr := sse.ParseKeyring(text)
+	isDamaged := readErr != nil || parseErr != nil
 	if isDamaged || !configured.Includes(copied) {
-		log.Warn().Err(unread).Str("file", filepath.Join(folder.Name(), KeyCopy(SSEKey))).
+		log.Warn().Err(readErr).Str("file", filepath.Join(folder.Name(), KeyCopy(SSEKey))).
 			Msg("kept a copy of the master keys that is damaged, or has a key that is not in use; " +
 				`delete the file if "ozone admin check" passes`)
 		return nil

@@ -63,7 +63,8 @@ func (s *Set) compareHistories(labelled []*Disk) (diverged, twoHistories string)
 			hasForked = hasForked || s.earlierPath(d, newestState) != ""
 		}
 	}
-	areMerelyOlder := !hasForked && len(deviating) < max(len(upToDate), 1)
+	fewDeviate := len(deviating) == 0 || len(deviating) < len(upToDate)
+	areMerelyOlder := !hasForked && fewDeviate
 	if newestState.hasLeftJournal() || areMerelyOlder { // in a cluster, the labels decide about no data
 		return "", ""
 	}

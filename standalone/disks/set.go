@@ -157,8 +157,10 @@ func (s *Set) settle(ctx context.Context, edit func(*state)) error {
 			return err
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case err == nil: // otherwise a disk has dropped out, and the next step is without it
-			isEditCommitted = isEditCommitted || stepHasEdit
+		case err != nil:
+			continue // a disk has dropped out, and the next step is without it
+		case stepHasEdit:
+			isEditCommitted = true
 		}
 	}
 	return nil

@@ -122,9 +122,10 @@ func (s *Set) recordMoveOrCopy(ctx context.Context) error {
 	if decision.name != rowCopy {
 		return nil
 	}
-	return onAll(ctx, s.o.patience, slices.DeleteFunc(s.answering(), (*Disk).blank), func(d *Disk) error {
-		return atomicfile.ReplaceFile(filepath.Join(d.Path, CopyFile), fmt.Appendln(nil, s.identity.originals),
-			atomicfile.Sync)
+	nonBlank := slices.DeleteFunc(s.answering(), (*Disk).blank)
+	return onAll(ctx, s.o.patience, nonBlank, func(d *Disk) error {
+		content := fmt.Appendln(nil, s.identity.originals)
+		return atomicfile.ReplaceFile(filepath.Join(d.Path, CopyFile), content, atomicfile.Sync)
 	})
 }
 
@@ -145,8 +146,9 @@ func (s *Set) examinePaths(ctx context.Context, paths []string) error {
 		if s.at(path) != nil {
 			return ozerr.New(ozerr.InvalidArgument, "%s is named twice", path)
 		}
-		added = append(added, &Disk{Path: path, fs: s.o.Files, pause: shortestPause})
-		s.register(added[len(added)-1])
+		d := &Disk{Path: path, fs: s.o.Files, pause: shortestPause}
+		added = append(added, d)
+		s.register(d)
 	}
 	slow := time.AfterFunc(noticeable, func() {
 		for _, d := range added {
@@ -158,9 +160,11 @@ func (s *Set) examinePaths(ctx context.Context, paths []string) error {
 	defer slow.Stop()
 	_ = onAll(ctx, s.o.patience, added, func(d *Disk) error { return d.examine(&s.o) }) // each keeps its error
 	for _, d := range added {
-		if err := d.Trouble(); errors.Is(err, dirlock.ErrInUse) || errors.Is(err, dataformat.ErrOlder) {
+		err := d.Trouble()
+		if errors.Is(err, dirlock.ErrInUse) || errors.Is(err, dataformat.ErrOlder) {
 			return err
-		} else if err == nil && d.minIO {
+		}
+		if err == nil && d.minIO {
 			return ozerr.New(ozerr.InvalidArgument, "%s: %v", d.Path, errMinIO)
 		}
 	}
@@ -210,17 +214,17 @@ func (s *Set) resume(ctx context.Context, labelled []*Disk) error {
 // recognise returns the disks that belong to the store, and gives them their ids. It also removes outdated copies of
 // the journal from s.auth.state.
 func (s *Set) recognise(labelled []*Disk) (members []*Disk, err error) {
-	now := &s.auth.state
+	current := &s.auth.state
 	// The labels are those of a cluster's machine, but the command line is that of a single server.
-	if now.Role != nil && s.o.Role == nil {
+	if current.Role != nil && s.o.Role == nil {
 		return nil, errInCluster(labelled[0].Path)
 	}
 	for _, d := range labelled {
 		if s.checkLabel(d.label) != nil {
 			continue
 		}
-		if d.label.Reserved < now.Generation { // an older copy of the disk was put back, so its journal is outdated
-			now.Journal = slices.DeleteFunc(slices.Clone(now.Journal),
+		if d.label.Reserved < current.Generation { // an older copy of the disk was put back, so its journal is outdated
+			current.Journal = slices.DeleteFunc(slices.Clone(current.Journal),
 				func(id string) bool { return id == d.label.Disk })
 		}
 		d.setID(d.label.Disk)
@@ -234,7 +238,7 @@ func (s *Set) distributeKeys(ctx context.Context, disks []*Disk) error {
 	if err := s.chooseKeys(disks); err != nil {
 		return err
 	}
-	_ = onAll(ctx, s.o.patience, disks, func(d *Disk) error { // each keeps its error
+	_ = onAll(ctx, s.o.patience, disks, func(d *Disk) error { // d.Fail records the errors
 		err := s.writeKeyFiles(d)
 		if err != nil {
 			d.Fail(err)
@@ -329,24 +333,24 @@ func Recover(ctx context.Context, o Options, metadata string) (lost []string, er
 	if err := s.distributeKeys(ctx, members); err != nil {
 		return nil, err
 	}
-	now := s.auth.state.clone()
+	next := s.auth.state.clone()
 	// Absent disks lose their vote. Lost keeps the present version, so that a disk which returns with a later label is
 	// known to have run as a separate store.
-	for i, m := range now.Members {
+	for i, m := range next.Members {
 		if slices.Contains(idsOf(members), m.ID) {
-			now.Members[i].Lost = nil
+			next.Members[i].Lost = nil
 			continue
 		}
 		lost = append(lost, m.Path)
 		if m.Lost == nil {
-			now.Members[i].Lost = new(now.version)
+			next.Members[i].Lost = new(next.version)
 		}
 	}
 	// The new history must be later than the old one, even if the clock has gone back.
-	now.Recovery = max(now.Recovery+1, uint64(time.Now().UnixMicro()))
-	now.Before = nil // the old voters of an unfinished change are no longer asked
-	now.Tables = ""  // om builds its tables from the journal again
-	s.auth.state = now
+	next.Recovery = max(next.Recovery+1, uint64(time.Now().UnixMicro()))
+	next.Before = nil // the old voters of an unfinished change are no longer asked
+	next.Tables = ""  // om builds its tables from the journal again
+	s.auth.state = next
 	if metadata == "" {
 		return lost, s.explain(s.resumeJournal(ctx))
 	}

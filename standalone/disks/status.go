@@ -43,27 +43,27 @@ type Info struct {
 // Status returns the state of all disks without accessing them.
 func (s *Set) Status() Status {
 	s.mu.Lock()
-	now := s.state
+	current := s.state
 	st := Status{Former: s.state.Former, Stuck: s.whyStuck(), NoSpaceForCopy: s.noSpaceForCopy}
 	s.mu.Unlock()
 	st.Damaged = s.damagedAt.Load() > 0
-	st.JournalBytes = s.journalBytes.Load() * uint64(len(now.Journal))
+	st.JournalBytes = s.journalBytes.Load() * uint64(len(current.Journal))
 	inUse := s.InUse()
-	copies := wantedCopies(len(now.Members), s.o.Parity)
-	st.FewCopies = len(now.Journal) < min(len(inUse), copies)
+	copies := wantedCopies(len(current.Members), s.o.Parity)
+	st.FewCopies = len(current.Journal) < min(len(inUse), copies)
 	st.ToleratedLosses = copies - 1
-	for _, m := range now.Members {
-		st.Disks = append(st.Disks, s.memberInfo(m, now))
+	for _, m := range current.Members {
+		st.Disks = append(st.Disks, s.memberInfo(m, current))
 	}
-	st.Unnamed = disksAStartCouldMiss(now.Members, copies-1)
+	st.Unnamed = disksAStartCouldMiss(current.Members, st.ToleratedLosses)
 	for _, d := range s.all() {
 		listed := slices.ContainsFunc(st.Disks, func(i Info) bool { return i.Path == d.Path })
 		if err := d.Trouble(); err != nil && !listed {
-			st.Disks = append(st.Disks, describeUnused(d, err, now))
+			st.Disks = append(st.Disks, describeUnused(d, err, current))
 		}
 	}
 	if s.o.Role != nil { // there is no journal, and the cluster survives the loss of all these disks
-		return Status{Disks: st.Disks, Former: st.Former, ToleratedLosses: len(now.Members)}
+		return Status{Disks: st.Disks, Former: st.Former, ToleratedLosses: len(current.Members)}
 	}
 	return st
 }
@@ -136,6 +136,7 @@ var errNotAdmittedYet = errors.New("the disk is there, but the store has not tak
 
 // whyMissing returns the reason why a member disk cannot be used.
 func (s *Set) whyMissing(m Member) error {
+	// d is whatever is at the member's last path now. Its ID is "" unless the store has admitted it.
 	d := s.at(m.Path)
 	hasTakenPath := func(other Member) bool {
 		if other.ID == m.ID {
@@ -143,7 +144,6 @@ func (s *Set) whyMissing(m Member) error {
 		}
 		return other.ID == d.ID() || slices.Contains(other.Nodes, d.node)
 	}
-	// d is whatever is at the member's last path now. Its ID is "" unless the store has admitted it.
 	switch {
 	case d == nil:
 		return errors.New("it is in none of the folders; if it is mounted, add it to the command line")

@@ -153,15 +153,16 @@ func chooseFounder(own Greeting, others []Greeting) (Decision, error) {
 	founder := own.Topology[0].Host
 	// missesStore means that a machine has a store near its empty folders, so the command line may be mistyped. That
 	// matters only if no machine has data, because an empty store would then be founded.
-	switch missed := slices.IndexFunc(others, missesStore); {
+	firstToMiss := slices.IndexFunc(others, missesStore)
+	switch {
 	case len(withData) > 1:
 		return Decision{waitsFor: differentStores(withData[0], withData[1])}, nil
 	case len(withData) == 1:
 		founder = withData[0].Host
 	case missesStore(own):
 		return Decision{}, refusal(missedStore(own))
-	case missed >= 0:
-		return Decision{waitsFor: missedStore(others[missed])}, nil
+	case firstToMiss >= 0:
+		return Decision{waitsFor: missedStore(others[firstToMiss])}, nil
 	}
 	if founder == own.Host {
 		return Decision{}, nil // without a Role, this machine founds the cluster
