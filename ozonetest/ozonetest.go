@@ -136,11 +136,12 @@ func (c *Cluster) Fork(t testing.TB, bucket string) string {
 	t.Helper()
 	name := "fork-" + strings.ToLower(rand.Text())
 	source, err := c.cluster.Client().GetBucket(t.Context(), client.S3Bucket(bucket), "")
-	if err == nil {
-		o := client.CreateBucketOptions{Volume: source.Volume, Bucket: name, Owner: source.Owner, S3: true}
-		_, err = c.cluster.Client().ForkBucket(t.Context(), client.S3Bucket(bucket),
-			client.ForkOptions{CreateBucketOptions: o})
+	if err != nil {
+		t.Fatalf("ozonetest: %v", err)
 	}
+	o := client.CreateBucketOptions{Volume: source.Volume, Bucket: name, Owner: source.Owner, S3: true}
+	_, err = c.cluster.Client().ForkBucket(t.Context(), client.S3Bucket(bucket),
+		client.ForkOptions{CreateBucketOptions: o})
 	if err != nil {
 		t.Fatalf("ozonetest: %v", err)
 	}

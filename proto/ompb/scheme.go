@@ -95,12 +95,13 @@ func ResolveScheme(replication, name, fallback string, auto func() Scheme) Schem
 	if strings.EqualFold(name, SchemeAuto) {
 		const copiesMayFail = 2 // of three replicas, for which the zero Scheme stands
 		chosen := auto()
-		if usual, _ := ParseScheme(fallback); usual.Parity > max(chosen.Parity, copiesMayFail) {
-			return usual
+		clusterDefault, ok := ParseScheme(fallback)
+		if ok && clusterDefault.Parity > max(chosen.Parity, copiesMayFail) {
+			return clusterDefault
 		}
 		return chosen
 	}
-	s, _ := ParseScheme(name)
+	s, _ := ParseScheme(name) // "" and SchemeNone give the zero Scheme
 	return s
 }
 
@@ -115,7 +116,10 @@ func (s Scheme) String() string {
 // ParseScheme parses a name such as rs-4-2-1024k or RS-4-2. ok is false for all other names, including
 // SchemeNone and SchemeAuto.
 func ParseScheme(name string) (s Scheme, ok bool) {
-	name = strings.TrimSuffix(strings.ToLower(name), "-1024k") + "-1024k"
+	name = strings.ToLower(name)
+	if !strings.HasSuffix(name, "-1024k") {
+		name += "-1024k"
+	}
 	_, err := fmt.Sscanf(name, "rs-%d-%d-", &s.Data, &s.Parity)
 	if err != nil || s.String() != name { // Sscanf ignores what follows the numbers
 		return Scheme{}, false
