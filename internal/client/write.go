@@ -286,7 +286,8 @@ func (w *writer) prepareCopies(b *openBlock, n int, commit bool) (outgoing, erro
 	}
 	added := extent{length: len(data), crc: crc32c.Sum(data)}
 	req := w.request(b, b.off, &b.crc, added, commit) // extends b.crc
-	req.Truncate = n == 0                             // a commit without data drops the bytes after the acknowledged length
+	// a commit without data drops the bytes after the acknowledged length
+	req.Truncate = n == 0
 	out.to = func(*commonpb.Node) (*dnpb.WriteRequest, []byte) { return req, data }
 	return out, nil
 }
