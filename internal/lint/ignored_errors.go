@@ -14,9 +14,9 @@ import (
 // productAnalyzers returns errcheck and bodyclose. They leave out the tests, whose helpers return closed responses and
 // whose assertions notice a failed step. To ignore an error on purpose, assign the error to _ and say why.
 func productAnalyzers() []*analysis.Analyzer {
-	// A message to a terminal has no better place to report its own failure.
+	// A message to a terminal cannot report its own failure, and a bufio.Writer keeps its first error for Flush.
 	errcheck.DefaultExcludedSymbols = append(errcheck.DefaultExcludedSymbols,
-		"fmt.Fprint", "fmt.Fprintf", "fmt.Fprintln")
+		"fmt.Fprint", "fmt.Fprintf", "fmt.Fprintln", "(*bufio.Writer).Write", "(*bufio.Writer).WriteByte")
 	all := []*analysis.Analyzer{errcheck.Analyzer, bodyclose.Analyzer}
 	for _, a := range all {
 		run := a.Run

@@ -92,7 +92,7 @@ func storedSegments(dir string) ([]types.SegmentInfo, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer os.RemoveAll(scratch)
+	defer func() { _ = os.RemoveAll(scratch) }() // a leftover does no harm
 	if err := os.WriteFile(filepath.Join(scratch, metadb.FileName), content, 0o600); err != nil {
 		return nil, err
 	}

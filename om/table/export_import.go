@@ -136,7 +136,7 @@ func buildTables(w *badger.StreamWriter, in *exportReader, index uint64) error {
 		return err
 	}
 	batch := z.NewBuffer(2*batchBytes, "import")
-	defer batch.Release() //nolint:errcheck // it is in memory
+	defer func() { _ = batch.Release() }() // it is in memory
 	var last []byte
 	var rows tally
 	for count := uint64(0); ; count++ {

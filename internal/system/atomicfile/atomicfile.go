@@ -82,7 +82,7 @@ func CreateFile(path string, data []byte) (created bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	defer os.Remove(f.Name()) //nolint:errcheck // a leftover does no harm
+	defer func() { _ = os.Remove(f.Name()) }() // a leftover does no harm
 	_, err = f.Write(data)
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return false, err

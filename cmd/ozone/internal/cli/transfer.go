@@ -75,7 +75,7 @@ func OpenFile(name string) (f *os.File, size int64, err error) {
 		err = ozerr.New(ozerr.InvalidArgument, "%s is a directory, not a file", name)
 	}
 	if err != nil {
-		f.Close()
+		_ = f.Close() // nothing was written
 		return nil, 0, err
 	}
 	if !info.Mode().IsRegular() {
@@ -122,7 +122,7 @@ func WriteFile(target string, force bool, fill func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
-	defer os.Remove(temp) // fails after the rename, when there is nothing to remove
+	defer func() { _ = os.Remove(temp) }() // fails after the rename, when there is nothing to remove
 	fillErr := fill(f)
 	if err := errors.Join(fillErr, f.Close()); err != nil {
 		return err

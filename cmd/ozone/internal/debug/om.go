@@ -58,7 +58,7 @@ func runOM(path string, t omTable, s *cli.Session) error {
 		if err != nil {
 			return err
 		}
-		defer os.RemoveAll(temp)
+		defer func() { _ = os.RemoveAll(temp) }() // a leftover does no harm
 		dir = filepath.Join(temp, "table")
 		if err := unpack(path, dir); err != nil {
 			return ozerr.Wrap(ozerr.InvalidArgument, err, "%s", path)
