@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 
 	"github.com/mini-ozone/mini-ozone/internal/client/stripe"
@@ -37,7 +38,7 @@ func (c *Client) VerifyReplicas(ctx context.Context, o Object) ([]ReplicaCheck, 
 				err = c.verifyReplica(ctx, b, replicas, n)
 			}
 			if ctx.Err() != nil || ozerr.CodeOf(err) == ozerr.BlockTokenRefused { // says nothing about the replica
-				return all, err
+				return all, cmp.Or(err, ctx.Err())
 			}
 			all = append(all, ReplicaCheck{id.GetContainer(), id.GetLocal(), n.GetAddress(), err})
 		}
