@@ -243,7 +243,13 @@ func tr(f *pflag.FlagSet) func([]string) error {
 		in := bufio.NewReader(os.Stdin)
 		out := bufio.NewWriter(os.Stdout)
 		last := -1 // the previous byte of the output; none yet
-		for c, err := in.ReadByte(); err == nil; c, err = in.ReadByte() {
+		for {
+			c, err := in.ReadByte()
+			if err == io.EOF {
+				return out.Flush()
+			} else if err != nil {
+				return err
+			}
 			if i := bytes.LastIndexByte(from, c); i >= 0 {
 				if *deletes {
 					continue
@@ -257,7 +263,6 @@ func tr(f *pflag.FlagSet) func([]string) error {
 			}
 			last = int(c)
 		}
-		return out.Flush()
 	}
 }
 
