@@ -180,8 +180,10 @@ func (s *session) newUndoCommand() *cobra.Command {
 			if o.recursive && !o.force {
 				return errors.New("--recursive needs --force")
 			}
-			if c, err := t.GetBucketVersioning(ctx, t.bucket); err != nil || c.Status == "" {
-				return errors.Join(err, errors.New(`the bucket keeps no versions, but "ozone undo" does not need them`))
+			if c, err := t.GetBucketVersioning(ctx, t.bucket); err != nil {
+				return err
+			} else if c.Status == "" {
+				return errors.New(`the bucket keeps no versions, but "ozone undo" does not need them`)
 			}
 			// The listing has the versions of each key together, the newest first. So the first --last ones are
 			// deleted.
