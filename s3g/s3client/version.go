@@ -137,8 +137,8 @@ func (s *Client) Head(ctx context.Context, v Version) (Version, error) {
 	if !s.Replicates {
 		r.Header.Set("X-Amz-Checksum-Mode", "ENABLED")
 	}
-	h, err := s.Send(ctx, r)
-	found := v.DescribedBy(h)                                     // Send returns the headers of an error response too
+	h, err := s.Send(ctx, r) // returns the headers of an error response too
+	found := v.DescribedBy(h)
 	if v.ID != "" && Status(err) == http.StatusMethodNotAllowed { // S3's answer for a delete marker
 		found.Marker = true
 		err = nil

@@ -120,8 +120,8 @@ func (u *undo) undelete(ctx context.Context, deleted client.Bucket, name string)
 	if err := u.confirmLaterSettings(ctx); err != nil {
 		return err
 	}
-	restoreErr := u.restore(ctx)
-	if err := u.report(ctx, restoreErr); err != nil {
+	done := u.restore(ctx)
+	if err := u.report(ctx, done); err != nil {
 		return ozerr.Wrap(ozerr.Internal, err, `"ozone undo" brings back the other keys`)
 	}
 	return nil

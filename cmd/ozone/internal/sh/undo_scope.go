@@ -47,26 +47,21 @@ func (u *undo) selectKeys(ctx context.Context, name string) (found bool, err err
 		return true, nil
 	}
 	folder := strings.TrimSuffix(name, "/") + "/"
+	// The keys are selected even after an error. The undo goes on after BucketNotFound, and must not cover all keys.
 	isFolder, err := u.exists(ctx, client.UndoOptions{Prefix: folder})
-	if err != nil {
-		return false, err
-	}
 	mayBeObject := name != folder && u.options.Prefix == "" // a slash at the end, or --prefix, asks for the folder
-	if mayBeObject {
+	if err == nil && mayBeObject {
 		u.options.SingleKey, err = u.exists(ctx, client.UndoOptions{Prefix: name, SingleKey: true})
-		if err != nil {
-			return false, err
-		}
 	}
 	if !u.options.SingleKey {
 		u.options.Prefix = folder + u.options.Prefix // --prefix applies inside of the folder
-		return isFolder, nil
+		return isFolder, err
 	}
 	u.options.Prefix = name
 	if isFolder {
 		fmt.Fprintf(u.s.Out, "This undo is for the object %q. For the folder, name %q.\n", name, folder)
 	}
-	return true, nil
+	return true, err
 }
 
 // exists reports whether the bucket, its history, or an earlier bucket with its name has the selected keys.
