@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -248,7 +249,7 @@ func tr(f *pflag.FlagSet) func([]string) error {
 			if err == io.EOF {
 				return out.Flush()
 			} else if err != nil {
-				return err
+				return errors.Join(err, out.Flush())
 			}
 			if i := bytes.LastIndexByte(from, c); i >= 0 {
 				if *deletes {
