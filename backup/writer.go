@@ -406,7 +406,7 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 	return nil
 }
 
-// advanceTo makes a point that has just been written the one that the next round continues.
+// advanceTo records a newly written restore point. The next round of the backup continues from it.
 func (w *Writer) advanceTo(point Point, file *backuppb.Point, h ombackup.Header) {
 	w.lastPoint = point
 	w.header = h

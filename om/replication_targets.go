@@ -67,7 +67,7 @@ func jobOf(t *ompb.ReplicationTarget, reports []*ompb.JobStatus) *ompb.JobStatus
 }
 
 // withReplications replaces the gateways' reports on bucket replication with figures from the tables, which
-// are correct even while no gateway runs. Only why and since when nothing can be sent comes from the gateway.
+// are correct even while no gateway runs. If sending is stuck, the reports still supply the reason and the start time.
 func (s *Server) withReplications(reports []*ompb.JobStatus) (all []*ompb.JobStatus) {
 	resp, _ := raftnode.Read(s.node, func(tx *table.Txn) *ompb.Response { // fails only during shutdown
 		return state.Read(tx, ompb.New(&ompb.ListTargets{}))

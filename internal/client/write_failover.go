@@ -92,8 +92,8 @@ func (w *writer) writeWithFailover() (int, error) {
 		if errors.Is(err, ozerr.DiskFull) && mustWait {
 			// Wait until om learns that the disk is full. om then either frees space or refuses the write.
 			if ticks.Sleep(w.ctx, fullFor/3) && time.Since(begun) < 4*fullFor {
-				// For four heartbeat intervals (fullFor), attempts do not count, because other writers may take the
-				// space that om frees.
+				// Other writers may take the space that om frees. So attempts do not count during the first four
+				// heartbeat intervals (fullFor each). This cancels the loop's increment.
 				count.attempts--
 			}
 			if mustFinish {

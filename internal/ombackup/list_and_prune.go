@@ -87,8 +87,9 @@ func isCorrupt(path string) bool {
 	if !errors.Is(err, ErrDamaged) {
 		return false
 	}
-	_, unreadable := errors.AsType[*os.PathError](err)
-	return !unreadable || sectors.FindBad(path) != nil
+	// ErrDamaged covers both wrong content and I/O errors. An I/O error counts only if FindBad reports a bad sector.
+	_, isIOError := errors.AsType[*os.PathError](err)
+	return !isIOError || sectors.FindBad(path) != nil
 }
 
 // Find returns the newest complete backup at path, which is a file or a directory. That may be a file of changes.

@@ -83,41 +83,42 @@ func (s *Service) evictUnprotected(ctx context.Context, a agenda, b bucket, d *d
 	return s.thin(ctx, a, b, pass{}, d)
 }
 
-// thin evicts the next page of the past versions that a pass selects. Normally it spares the originals: the versions
-// that the bucket had before its first removal of the last day. stop is true after a full page or once the demand is
-// met, and false if the pass has nothing left.
+// thin evicts one page of past versions that were removed in the last day. The pass p selects them. Normally it spares
+// the originals, which existed before the first of these removals.
+//
+// stop is true if the page was full or the demand is met. It is false if the pass has nothing left.
 func (s *Service) thin(ctx context.Context, a agenda, b bucket, p pass, d *demand) (stop bool, err error) {
 	if b.firstRecent == 0 { // nothing was removed in the last day
 		return false, nil
 	}
 	// Each pass continues where it has stopped, but not before the first removal of the last day.
-	resume := s.ledgerOf(b).resume
+	resumeKeys := s.ledgerOf(b).resume
 	firstRemoval := table.RemovalKey(b.id, b.firstRecent, 0)
 	op := &ompb.ExpireHistory{
-		From:        []byte(max(string(resume[p]), string(firstRemoval))),
+		From:        []byte(max(string(resumeKeys[p]), string(firstRemoval))),
 		ToIndex:     a.applied,
 		WrittenFrom: firstEvictableWrite(a, b, p),
 		MaxLifeNs:   int64(p.maxLife),
 		KeepUndone:  !p.alsoUndone,
 	}
-	var next uint64
+	var nextRemoval uint64
 	err = s.node.View(func(tx *table.Txn) error {
-		next = state.NextRemoval(tx, b.id, op.From)
+		nextRemoval = state.NextRemoval(tx, b.id, op.From)
 		return tx.Err()
 	})
 	if err != nil {
 		return false, err
 	}
-	if next == 0 || next > a.applied { // nothing to examine, so no raft entry is needed
+	if nextRemoval == 0 || nextRemoval > a.applied { // nothing to examine, so no raft entry is needed
 		return false, nil
 	}
 	dropped, stop, err := s.drop(ctx, b, op, d)
 	if err != nil {
 		return false, err
 	}
-	resume[p] = dropped.Next
+	resumeKeys[p] = dropped.Next
 	if len(dropped.Next) == 0 { // the pass has seen all removals so far
-		resume[p] = table.RemovalKey(b.id, a.applied+1, 0)
+		resumeKeys[p] = table.RemovalKey(b.id, a.applied+1, 0)
 	}
 	return stop, nil
 }

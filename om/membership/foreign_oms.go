@@ -84,8 +84,8 @@ func (m *Member) OfOtherRecoveries(ctx context.Context) (ids []string) {
 	return ids
 }
 
-// Superseded ends this om for good, because the datanode has been adopted by a later recovery. The om must neither
-// serve clients nor give orders to the datanodes that have missed the adoption.
+// Superseded marks this om's metadata as obsolete on disk, and stops the om. It is called when a datanode follows
+// metadata from a later recovery. This om must then neither serve clients nor command its remaining datanodes.
 func (m *Member) Superseded(datanode string, later raftnode.Identity) error {
 	err := fmt.Errorf("the metadata in %s is no longer used, because datanode %s follows %v. Start this metadata "+
 		"server with an empty directory. "+

@@ -91,13 +91,13 @@ func (c *call) checkEdit(b *ompb.BucketInfo, why cause, e *edit) error {
 func (c *call) checkLocks(why cause, e *edit) error {
 	switch {
 	case why.discards:
-		// The backup has left the content out, so a lock has nothing to protect.
+		// The version's content is already gone (a backup omitted it), so a lock has nothing to protect.
 		return nil
 	case !e.inPlace() || e.appended != nil:
 		// The edit removes the old version, if there is one, or appends to it.
 		return checkRemovable(e.old, c.earliestNow(), e.bypass)
 	case why.releases, proto.Equal(e.old.Retention, e.new.Retention):
-		// An administrator's release of locks may weaken any retention.
+		// Either an administrator releases locks, which may weaken any retention, or the retention is unchanged.
 		return nil
 	}
 	return checkRetentionChange(e.old.Retention, e.new.Retention, c.earliestNow(), e.bypass)

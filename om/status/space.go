@@ -60,7 +60,7 @@ func space(f *Facts) *ompb.Problem {
 	return f.withRemedies(problems.Found{Kind: problems.LowSpace, Detail: meaning})
 }
 
-// shortfalls names the disks for whose space repairs, removals and conversions wait, each with the missing bytes.
+// shortfalls lists the disks that lack space, and how much. Repairs, removals and conversions wait for that space.
 func (f *Facts) shortfalls() (items []string) {
 	for _, short := range f.Encoding.GetShortfalls() {
 		for _, n := range f.Datanodes {

@@ -114,8 +114,8 @@ func (p *planner) isSelectedErasure(period Period) bool {
 	return erasedInPeriod && p.selects(period.Removal.User)
 }
 
-// findFirstErased returns the raft index at which the changes to undo first deleted, by its id, an object that the key
-// should have again. It returns present if they never did.
+// findFirstErased returns the raft index of the first erasure that the undo must reverse. An erasure is a deletion by
+// version id. Erased delete markers do not count.
 func (p *planner) findFirstErased() uint64 {
 	for _, end := range p.Removed {
 		period := p.Period(end)
@@ -124,7 +124,7 @@ func (p *planner) findFirstErased() uint64 {
 			return end.Index
 		}
 	}
-	return present
+	return present // none found: this index is after all changes
 }
 
 // isLeftoverMarker reports whether a delete marker was erased without uncovering anything, after the selected changes

@@ -79,9 +79,10 @@ func (s *Service) storedCredential(ctx context.Context, accessKey string) (clien
 	return c, err
 }
 
-// changeUserRow makes a change that om stores outside the documents, such as that of a user's secret.
+// changeUserRow rechecks the sender's rights, and then calls change. It is for user data that om stores outside the
+// IAM documents, such as a secret.
 func (d *Directory) changeUserRow(ctx context.Context, change func() error) error {
-	// confirmSender needs the newest state to check that the request still has its rights.
+	// newest is called only to refresh the cached state, so that confirmSender sees the current rights.
 	if _, err := d.newest(ctx); err != nil {
 		return err
 	}

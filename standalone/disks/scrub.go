@@ -24,6 +24,7 @@ func (j Journal) Scrub() (damage []*ompb.Finding, err error) {
 		repairs = append(s.scrubLabels(j.ctx), s.scrubTail(j.ctx)...)
 		return nil
 	})
+	// An error does not stop the scrub. All errors are returned at the end.
 	repairs = append(repairs, s.scrubKeys(j.ctx)...)
 	for _, name := range names {
 		file, readErr := j.read(func(*journal) string { return name }) // reading repairs the damaged copies
@@ -33,6 +34,7 @@ func (j Journal) Scrub() (damage []*ompb.Finding, err error) {
 			continue
 		}
 		err = errors.Join(err, readErr)
+		// The journal may have deleted the file during the read. Its missing copies are then no damage.
 		if len(file.repairs) > 0 && !s.isAnyFileObsolete(j.ctx, name) {
 			repairs = append(repairs, file.repairs...)
 		}

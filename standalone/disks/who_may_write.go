@@ -97,11 +97,12 @@ func (a *authority) hasQuorum(voters, inUse []string) bool {
 		return 2*len(present) > len(voters)
 	}
 	// Exactly half are present. They are enough only if the other half cannot have gone on without them.
-	isRunning := a.labelsAtStart == nil // the first commit drops the labels that the start has found
-	if isRunning {                      // all of them must have been in use without interruption
+	hasCommitted := a.labelsAtStart == nil // the first commit after startup clears the field
+	if hasCommitted {
+		// In a running server, every present disk must have stayed in use since the last commit.
 		return len(common(present, a.steady)) == len(present)
 	}
-	// At a start, each of their labels must say that only this half was in use.
+	// At startup, the label of every present disk must say that only this half was in use.
 	confirming := 0
 	for _, l := range a.labelsAtStart {
 		if slices.Contains(present, l.Disk) && slices.Equal(common(voters, l.InUse), present) {

@@ -52,8 +52,8 @@ func searchSteps(p, s string) int {
 		// With at most one *, only the start and the end of s are compared, and the size of policies limits that work.
 		return 0
 	case strings.Contains(p, questionMark):
-		// The first factor counts the characters. The second is the cost of each: cutThrough shifts a bit set as long
-		// as p.
+		// This is (characters) * (steps per character). For each character, cutThrough shifts up to len(p) bits.
+		// So a character has a fixed cost, plus one step for every stepsPerMark bits.
 		return (stepsPerValue + len(p) + len(s)) * (stepsPerMark + len(p)/stepsPerMark)
 	}
 	return stepsPerValue + len(p) + len(s)

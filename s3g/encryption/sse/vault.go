@@ -103,22 +103,23 @@ const wrapAttempts = 3
 // Invariant: Vault's key had the returned checksum both before and after the encryption.
 func (v *Vault) Wrap(ctx context.Context, keyID, encryptionContext string, key DataKey) (w VaultWrapped, err error) {
 	w.KeyID = cmp.Or(keyID, v.cfg.Key)
-	before, _ := v.checksums.Load(VaultKeyName(w.KeyID))
+	cached, _ := v.checksums.Load(VaultKeyName(w.KeyID)) // nil at a key's first use, which forces a second attempt
 	// The checksum identifies the version of Vault's key, but needs a call of its own. If it differs from the cached
 	// one, the key may have been rotated between the two calls, so the encryption is repeated.
 	for range wrapAttempts {
 		if w.Ciphertext, err = v.encrypt(ctx, w.KeyID, encryptionContext, key); err != nil {
 			return w, err
 		}
-		v.checksums.LoadOrStore(VaultKeyName(w.KeyID), "") // tells NeedsOperator that the key has worked
+		// NeedsOperator takes any entry as proof that the key has worked. Add one now, since the next call may fail.
+		v.checksums.LoadOrStore(VaultKeyName(w.KeyID), "")
 		if w.KeyChecksum, err = v.checksum(ctx, w.KeyID); err != nil {
 			return w, err
 		}
-		if w.KeyChecksum == before {
+		if w.KeyChecksum == cached {
 			return w, nil
 		}
-		before = w.KeyChecksum
-		v.checksums.Store(VaultKeyName(w.KeyID), before)
+		cached = w.KeyChecksum
+		v.checksums.Store(VaultKeyName(w.KeyID), cached)
 	}
 	return w, fmt.Errorf("sse: the key %q keeps changing in Vault", w.KeyID)
 }

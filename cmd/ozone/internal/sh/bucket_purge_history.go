@@ -111,7 +111,7 @@ func purge(ctx context.Context, s *cli.Session, c cli.Cluster, ref client.Bucket
 func printBackupNote(ctx context.Context, s *cli.Session, c cli.Cluster) error {
 	status, err := c.Status(ctx)
 	if !status.HasBackup() {
-		return err
+		return err // nil if Status succeeded and the store just has no backup
 	}
 	return s.Printf("The backup keeps the data for mini.backup.keep, which is 30 days by default, and two more days; " +
 		"with object lock, for twice that time.\n")
