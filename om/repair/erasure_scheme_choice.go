@@ -3,6 +3,7 @@ package repair
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
@@ -99,11 +100,14 @@ func (s *survey) resolve(c choice) wish {
 
 // goal returns how a container should be stored.
 func (s *survey) goal(c *evaluation.Container) evaluation.Goal {
+	// This age uses the clock, and not the earliest possible time, which lags for an hour after a machine was off. An
+	// early conversion loses nothing, while a repair or the removal of a disk may be waiting for the conversion.
+	age := s.at.Sub(time.Unix(0, c.Info.ModifiedNs))
 	g := evaluation.Goal{
 		Scheme:     c.Scheme(),
 		Unreported: !s.ready,
 		Converting: s.load.Converts(c.Info.Id),
-		Young:      s.unchangedFor(c.Info) < s.cfg.EncodeAfter && !c.Info.InBackup(),
+		Young:      age < s.cfg.EncodeAfter && !c.Info.InBackup(),
 	}
 	var wanted []wish
 	wanted, g.Unknown = s.wishesOf(c.Info)

@@ -61,3 +61,15 @@ func TestDatanodeThatRegistersDuringARoundIsNotDead(t *testing.T) {
 		t.Errorf("the new container is %v, and gets the actions %v", f.Verdict.Health, f.Verdict.Actions)
 	}
 }
+
+// A single machine that was off for a day cannot confirm its clock for more than an hour.
+func TestUnconfirmedClockDelaysNoConversion(t *testing.T) {
+	c := newCluster(t, "", 1)
+	c.addDisk("a")
+	info := c.log[c.write("ONE")]
+	c.repl.lag.Store(int64(24 * time.Hour))
+	s := c.repl.survey(time.Unix(0, info.ModifiedNs).Add(c.cfg.EncodeAfter), nil)
+	if goal := s.goal(&evaluation.Container{Info: info, Factor: 1}); goal.Young {
+		t.Errorf("got the goal %+v, want a container that is old enough", goal)
+	}
+}
